@@ -13,6 +13,9 @@ export type System = 'ours' | 'etcd'
 export const OUR_PATH = fileURLToPath(new URL('../../packages/cli/bin/kvorum.js', import.meta.url))
 const SHARDED_PATH = fileURLToPath(new URL('./shardedServer.js', import.meta.url))
 
+/** So many shards are started as an operator would. */
+const BY_FLAG_MAX = 16
+
 /** A million keys and their history must fit; etcd's default is a quarter of this. */
 const QUOTA = 8 * 1024 ** 3
 
@@ -28,6 +31,7 @@ interface Member {
   process: ChildProcess | null
   /** How the last process ended. */
   exit: string
+  readonly joins?: true
 }
 
 export interface ClusterOptions {
@@ -87,6 +91,24 @@ export class Cluster {
   async start(timeoutMs = 30_000): Promise<void> {
     for (let i = 0; i < this.size; i++) this.spawn(i)
     for (let i = 0; i < this.size; i++) await this.healthy(i, timeoutMs)
+  }
+
+  /** Starts one more member, once `admit` has told the cluster its peer URL. */
+  async add(admit: (peerUrl: string) => Promise<unknown>): Promise<void> {
+    const [clientPort, peerPort] = (await freePorts(2)) as [number, number]
+    await admit(`http://${HOST}:${peerPort}`)
+    const index = this.size
+    this.#members.push({
+      name: `n${index + 1}`,
+      clientPort,
+      peerPort,
+      advertisedPort: peerPort,
+      process: null,
+      exit: '',
+      joins: true,
+    })
+    this.spawn(index)
+    await this.healthy(index, 60_000)
   }
 
   get size(): number {
@@ -167,7 +189,7 @@ export class Cluster {
       `--listen-peer-urls=http://${HOST}:${member.peerPort}`,
       `--initial-advertise-peer-urls=http://${HOST}:${member.advertisedPort}`,
       `--initial-cluster=${this.#members.map(({ name, advertisedPort: port }) => `${name}=http://${HOST}:${port}`).join()}`,
-      '--initial-cluster-state=new',
+      `--initial-cluster-state=${member.joins === true ? 'existing' : 'new'}`,
       '--initial-cluster-token=bench',
       ...(this.#bare ? [] : ['--log-level=warn']),
       ...this.#flags,
@@ -177,6 +199,9 @@ export class Cluster {
       return [expectEtcd(), ...flags, ...more]
     }
     if (this.#shards === 1) return [OUR_PATH, 'server', ...flags]
+    const keys = Array.from({ length: this.#shards - 1 }, (_, i) => `shard/${String(i + 1).padStart(6, '0')}`)
+    if (this.#shards <= BY_FLAG_MAX)
+      return [OUR_PATH, 'server', ...flags, `--initial-split-keys=${keys.join()}`]
     // As the command starts itself.
     return [
       'UV_THREADPOOL_SIZE=16',

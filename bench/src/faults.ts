@@ -1,14 +1,15 @@
-import { existsSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { isInstalled } from './cluster.js'
 import { Clusters } from './clusters.js'
-import { FAULTS, type Fault } from './faults/kinds.js'
+import { chosen, chosenFaults, FAULTS, type Fault } from './faults/kinds.js'
 import { faultsTable, lostLine, type FaultResult } from './faults/report.js'
 import { endSubject, startSubject, SUBJECTS, type Subject, type SubjectName } from './faults/subject.js'
 import { runTrial, type TrialResult } from './faults/trial.js'
 import { machineLine, versionOf } from './machine.js'
+import { positive } from './options.js'
 
 /**
  * The longest time without service by kind of fault, of our clusters and of etcd's. The table goes to stdout as Markdown,
@@ -48,37 +49,12 @@ function readSettings(): Settings | null {
   })
   if (values.help) return null
   return {
-    faults: chosen('faults', values.faults, FAULTS, ({ id }) => id).filter(isPossible),
+    faults: chosenFaults(values.faults),
     subjects: chosen('systems', values.systems, SUBJECT_NAMES, name => name).filter(isThere),
     repeats: positive('repeats', values.repeats),
     holdMs: positive('seconds', values.seconds) * 1_000,
     directory: values.directory === undefined ? {} : { directory: values.directory },
   }
-}
-
-function chosen<Item>(
-  option: string,
-  list: string,
-  items: readonly Item[],
-  idOf: (item: Item) => string,
-): Item[] {
-  return list.split(',').map(name => {
-    const item = items.find(each => idOf(each) === name)
-    if (item === undefined) throw new Error(`--${option}: '${name}' is none of ${items.map(idOf).join(', ')}`)
-    return item
-  })
-}
-
-function positive(option: string, text: string): number {
-  const value = Number(text)
-  if (!(value > 0)) throw new Error(`--${option} ${text} is not a positive number`)
-  return value
-}
-
-function isPossible({ id, needs }: Fault): boolean {
-  if (needs === undefined || existsSync(needs)) return true
-  progress(`${needs} is not installed; going on without ${id}`)
-  return false
 }
 
 function isThere(name: SubjectName): boolean {

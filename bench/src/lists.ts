@@ -5,6 +5,7 @@ import { fill } from './fill.js'
 import type { Pace } from './listReader.js'
 import { runTrial, type Reading, type Trial, type TrialResult } from './listTrials.js'
 import { machineLine, versionOf } from './machine.js'
+import { positive } from './options.js'
 import type { KeySpace } from './requests.js'
 import { figure, markdownTable, mebibytes } from './table.js'
 
@@ -87,12 +88,6 @@ function readSettings(): Settings | null {
     shards: positive('shards', values.shards),
     directory: values.directory === undefined ? {} : { directory: values.directory },
   }
-}
-
-function positive(name: string, text: string): number {
-  const value = Number(text)
-  if (!(value > 0)) throw new Error(`--${name} ${text} is not a positive number`)
-  return value
 }
 
 function systemsOf(only: string | undefined): readonly System[] {

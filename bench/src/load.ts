@@ -139,7 +139,12 @@ export async function closedLoop(plan: LoadPlan, inFlight: number, hooks: Window
  * `perSecond` requests at fixed moments, whether or not earlier ones are answered. Latency counts from the
  * moment a request was due, so that a stalled server cannot hide the requests it kept from being sent.
  */
-export async function openLoop(plan: LoadPlan, perSecond: number, hooks: WindowHooks): Promise<LoadResult> {
+export async function openLoop(
+  plan: LoadPlan,
+  perSecond: number,
+  hooks: WindowHooks,
+  outstandingMax: number = OUTSTANDING_MAX,
+): Promise<LoadResult> {
   const { requests, connections } = plan
   const window = new Window()
   const start = performance.now()
@@ -148,7 +153,7 @@ export async function openLoop(plan: LoadPlan, perSecond: number, hooks: WindowH
   const sendDue = (): void => {
     const due = Math.floor(((performance.now() - start) * perSecond) / 1_000)
     for (; sent < due; sent++) {
-      if (outstanding >= OUTSTANDING_MAX) {
+      if (outstanding >= outstandingMax) {
         if (window.open) window.shed++
         continue
       }

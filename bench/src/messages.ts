@@ -8,6 +8,7 @@ export const METHOD = {
   range: '/etcdserverpb.KV/Range',
   deleteRange: '/etcdserverpb.KV/DeleteRange',
   txn: '/etcdserverpb.KV/Txn',
+  leaseGrant: '/etcdserverpb.Lease/LeaseGrant',
   status: '/etcdserverpb.Maintenance/Status',
 } as const
 
@@ -28,6 +29,12 @@ const varintField = (field: number, value: number): Buffer =>
 
 export const putRequest = (key: Uint8Array, value: Uint8Array): Buffer =>
   Buffer.concat([bytesField(1, key), bytesField(2, value)])
+
+export const leasedPutRequest = (key: Uint8Array, lease: number): Buffer =>
+  Buffer.concat([bytesField(1, key), varintField(3, lease)])
+
+export const grantRequest = (id: number, ttl: number): Buffer =>
+  Buffer.concat([varintField(1, ttl), varintField(2, id)])
 
 export const rangeRequest = (key: Uint8Array): Buffer => bytesField(1, key)
 

@@ -16,32 +16,39 @@ export function cpuSecondsIn(stat: string): number {
 }
 
 /** Resident set in bytes; 0 for a process that has ended. */
-export function residentBytes(pid: number): number {
+export const residentBytes = (pid: number): number => residentPart(pid, 'VmRSS')
+
+/** All of it, or without the pages of files, which the kernel can take back. */
+type Part = 'VmRSS' | 'RssAnon'
+
+function residentPart(pid: number, part: Part): number {
   try {
-    return residentBytesIn(readFileSync(`/proc/${pid}/status`, 'latin1'))
+    return residentBytesIn(readFileSync(`/proc/${pid}/status`, 'latin1'), part)
   } catch {
     return 0
   }
 }
 
 /** Of the text of /proc/PID/status, which lacks the line once the process has ended. */
-export const residentBytesIn = (status: string): number =>
-  Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) * 1024
+export const residentBytesIn = (status: string, part: Part = 'VmRSS'): number =>
+  Number(new RegExp(`^${part}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1] ?? 0) * 1024
 
 /** Remembers the largest resident set of any of the processes, looking ten times a second. */
 export class ResidentPeak {
   #peak = 0
   readonly #timer: NodeJS.Timeout
   readonly #pids: () => readonly number[]
+  readonly #part: Part
 
-  constructor(pids: () => readonly number[]) {
+  constructor(pids: () => readonly number[], part: Part = 'VmRSS') {
+    this.#part = part
     this.#pids = pids
     this.#timer = setInterval(() => this.#look(), 100)
     this.#look()
   }
 
   #look(): void {
-    for (const pid of this.#pids()) this.#peak = Math.max(this.#peak, residentBytes(pid))
+    for (const pid of this.#pids()) this.#peak = Math.max(this.#peak, residentPart(pid, this.#part))
   }
 
   stop(): number {

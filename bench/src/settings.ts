@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { positive } from './options.js'
 import type { KeySpace } from './requests.js'
 import { parseRow, type Row } from './rows.js'
 import { SIDES, type SideName, type SideOptions } from './sides.js'
@@ -107,12 +108,6 @@ function sideNamed(name: string): SideName {
   if (!Object.hasOwn(SIDES, name))
     throw new Error(`--only ${name}: write one of ${Object.keys(SIDES).join(', ')}`)
   return name as SideName
-}
-
-function positive(name: string, text: string): number {
-  const value = Number(text)
-  if (!(value > 0 && value < Infinity)) throw new Error(`--${name} ${text}: write a number above 0`)
-  return value
 }
 
 function count(name: string, text: string): number {

@@ -163,7 +163,7 @@ function report(results: ReadonlyMap<string, readonly Measured[]>): string {
   return markdownTable(head, rows)
 }
 
-function reportPauses({ quiet, pauses }: SplitPauses): string {
+function reportPauses({ quiet, pauses, merges }: SplitPauses): string {
   const [first, ...others] = pauses
   const halves = others.map(({ split }) => split)
   const waits = (values: readonly number[]): string =>
@@ -172,7 +172,8 @@ function reportPauses({ quiet, pauses }: SplitPauses): string {
     `Splits of the first cluster, ${RANGES} puts in flight to as many ranges, none of which failed: a put waited ` +
     `${figure(quiet)} ms at most in two seconds without a split. The first split, which ends dense mode: ` +
     `${figure(first!.split)} ms at most. The longest wait of each of the ${others.length} splits after it: in the ` +
-    `range that was split ${waits(halves)}, in the others ${waits(others.map(other => other.others))}.`
+    `range that was split ${waits(halves)}, in the others ${waits(others.map(other => other.others))}. ` +
+    `The ${merges.length} merges that undo them: in the merged range ${waits(merges.map(({ split }) => split))}.`
   )
 }
 

@@ -26,6 +26,8 @@ export interface SplitPauses {
   /** In two seconds without a split, all ranges. */
   readonly quiet: number
   readonly pauses: readonly SplitPause[]
+  /** Of the merges that undo the splits. */
+  readonly merges: readonly SplitPause[]
 }
 
 interface Wait {
@@ -45,19 +47,29 @@ export async function splitPauses(cluster: Cluster): Promise<SplitPauses> {
     const quiet = writers.longest(begun, () => true)
     const pauses: SplitPause[] = []
     for (const at of SPLITS) pauses.push(await onePause(client, writers, at))
-    return { quiet, pauses }
+    const merges: SplitPause[] = []
+    for (const at of SPLITS.toReversed()) merges.push(await onePause(client, writers, at))
+    return { quiet, pauses, merges }
   } finally {
     await writers.stop()
     await client.close()
   }
 }
 
+/** Splits at the range, or merges if a shard begins there. */
 async function onePause(client: RawClient, writers: Writers, at: number): Promise<SplitPause> {
   const { first, last } = rangesOf(at)
   const begun = performance.now()
-  const before = (await client.call('kvorum.v1.Shard/List', {})).shards.length
-  await client.call('kvorum.v1.Shard/Split', { at: Buffer.from(spaceOfShard(at, 1, 0).prefix) })
-  await settled(client, before + 1)
+  const { shards } = await client.call('kvorum.v1.Shard/List', {})
+  const key = Buffer.from(spaceOfShard(at, 1, 0).prefix)
+  const right = shards.findIndex(({ start }) => key.equals(start))
+  if (right < 0) await client.call('kvorum.v1.Shard/Split', { at: key })
+  else
+    await client.call('kvorum.v1.Shard/Merge', {
+      shard: shards[right - 1]!.shard,
+      other: shards[right]!.shard,
+    })
+  await settled(client, shards.length + (right < 0 ? 1 : -1))
   await sleep(AFTER_MS)
   const isOfSplit = (range: number): boolean => range >= first && range < last
   return {
@@ -78,7 +90,7 @@ async function settled(client: RawClient, shards: number): Promise<void> {
   for (;;) {
     const list = (await client.call('kvorum.v1.Shard/List', {})).shards
     if (list.length === shards && list.every(({ state }) => state === 0)) return
-    if (performance.now() > deadline) throw new Error('a split did not end')
+    if (performance.now() > deadline) throw new Error('a split or merge did not end')
     await sleep(10)
   }
 }

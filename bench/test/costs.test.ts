@@ -42,12 +42,14 @@ t.test('what was allocated is what the heap has grown by and what collections to
 /** Allocates as many small objects as it is told to, which become garbage. The channel keeps it running. */
 const ALLOCATING = `
   process.channel.ref()
+  process.channel.ref()
   let last = null
   process.on('message', count => {
     if (typeof count !== 'number') return
     for (let i = 0; i < count; i++) last = { a: i, b: last === null ? 0 : last.a }
     process.send('done')
-  })`
+  })
+  process.send('listening')`
 
 t.test('a process that loads the file tells what it allocates', async t => {
   const preload = fileURLToPath(import.meta.resolve('#src/garbage/preload.cjs'))
@@ -56,6 +58,8 @@ t.test('a process that loads the file tells what it allocates', async t => {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   })
   t.teardown(() => child.kill('SIGKILL'))
+  // Until then only the preloaded file hears messages.
+  await once(child, 'message')
   await ask(child, 'begin')
   await ask(child, 2_000_000)
   const reading = readHeap(await ask(child, 'end'))

@@ -37,6 +37,14 @@ groups:
           summary: '{{ $labels.instance }} is {{ $value }} revisions behind'
           description: Its replicas do not keep up. Check its disk, its CPU, and the network to the other members.
 
+      - alert: KvorumBackupOld
+        expr: time() - kvorum_backup_last_timestamp_seconds{job=~".*kvorum.*"} > 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has made no backup for a day'
+          description: Its log says why (--backup-dirs).
+
       - alert: KvorumManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*kvorum.*"}[15m]) > 4
         for: 5m
@@ -55,6 +63,14 @@ groups:
           summary: 'The disk of {{ $labels.instance }} needs {{ $value | humanizeDuration }} for a write'
           description: Every write waits for the disks of a majority. Give the data directory a faster disk, or one of its own.
 
+      - alert: KvorumMemberSlow
+        expr: kvorum_slow{job=~".*kvorum.*"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is too slow to lead'
+          description: Its disk or event loop is slow, so it gave its leaderships to other members. Check its disk and CPU.
+
       - alert: KvorumQuotaNearlyFull
         expr: >-
           etcd_mvcc_db_total_size_in_bytes{job=~".*kvorum.*"}
@@ -72,6 +88,15 @@ groups:
           summary: 'The cluster {{ $labels.job }} is out of space and refuses writes'
           description: Compact, delete keys, or raise --quota-backend-bytes on all members. Then clear the alarm with `kvorum alarm disarm`.
 
+      - alert: KvorumKeyQuotaNearlyFull
+        expr: >-
+          max by (job, quota, unit) (kvorum_quota_used{job=~".*kvorum.*"} / kvorum_quota_limit{job=~".*kvorum.*"}) > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.quota }} has used {{ $value | humanizePercentage }} of its quota of {{ $labels.unit }}'
+          description: Delete keys there, or raise the quota in --quotas on all members.
+
       - alert: KvorumDataDiffers
         expr: max by (job) (etcd_debugging_server_alarms{job=~".*kvorum.*", alarm_type="CORRUPT"}) > 0
         labels: { severity: critical }
@@ -86,6 +111,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has {{ $value }} damaged replicas'
           description: The log of the member names the damaged file. See docs/operate/repair.md.
+
+      - alert: KvorumDamageFound
+        expr: time() - kvorum_damage_last_timestamp_seconds{job=~".*kvorum.*"} < 86400
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} found damaged data within the last day'
+          description: Check its disk, even if the member has repaired the data. Then run `kvorum check`.
 
       - alert: KvorumLinkBroken
         expr: etcd_network_active_peers{job=~".*kvorum.*"} == 0

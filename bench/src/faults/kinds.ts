@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import type { Cluster } from '../cluster.js'
 import type { Direction, Links } from './links.js'
 
@@ -122,3 +123,24 @@ export const FAULTS: readonly Fault[] = [
   cut('leader-isolated', 'leader cut off from both others', aroundLeader, ({ leader }) => leader),
   slowDisk(),
 ]
+
+/** Those that a list names, by commas; '': all. What needs a program that is not there is left out. */
+export const chosenFaults = (list: string): Fault[] =>
+  (list === '' ? FAULTS : chosen('faults', list, FAULTS, ({ id }) => id)).filter(({ id, needs }) => {
+    if (needs === undefined || existsSync(needs)) return true
+    process.stderr.write(`${needs} is not installed; going on without ${id}\n`)
+    return false
+  })
+
+export function chosen<Item>(
+  option: string,
+  list: string,
+  items: readonly Item[],
+  idOf: (item: Item) => string,
+): Item[] {
+  return list.split(',').map(name => {
+    const item = items.find(each => idOf(each) === name)
+    if (item === undefined) throw new Error(`--${option}: '${name}' is none of ${items.map(idOf).join(', ')}`)
+    return item
+  })
+}

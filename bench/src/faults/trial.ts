@@ -50,7 +50,7 @@ export async function runTrial(subject: Subject, fault: Fault, holdMs: number): 
 }
 
 /** Until every lane has succeeded after now, and again after a while. */
-async function steady({ probes: { gaps } }: Subject): Promise<void> {
+export async function steady({ probes: { gaps } }: Subject): Promise<void> {
   for (const pause of [0, STEADY_MS]) {
     await sleep(pause)
     const since = performance.now()

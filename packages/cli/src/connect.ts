@@ -8,7 +8,13 @@ import {
 import type { Connection, ConnectOptions } from './connection.js'
 import { diagnose } from './diagnosis/diagnose.js'
 import { readTls } from './tlsFiles.js'
-import { keepAliveResponses, rangePieces, snapshotResponses, watchResponses } from './streams.js'
+import {
+  keepAliveResponses,
+  pastResponses,
+  rangePieces,
+  snapshotResponses,
+  watchResponses,
+} from './streams.js'
 
 /** Connects to any of the endpoints; rejects when none can be reached in time. */
 export async function connect(options: ConnectOptions): Promise<Connection> {
@@ -16,6 +22,7 @@ export async function connect(options: ConnectOptions): Promise<Connection> {
     endpoints: options.endpoints,
     timeoutMs: options.requestTimeoutMs,
     connectTimeoutMs: options.dialTimeoutMs,
+    ...(options.attemptTimeoutMs === undefined ? {} : { attemptTimeoutMs: options.attemptTimeoutMs }),
     ...(options.auth === null ? {} : { auth: options.auth }),
     ...(options.tls === null ? {} : { tls: readTls(options.tls) }),
     ...(options.debug ? { logger: DEBUG } : {}),
@@ -30,14 +37,17 @@ export async function connect(options: ConnectOptions): Promise<Connection> {
     throw await explained(error, options)
   }
   return {
-    call: (name, request) =>
-      client.call(name, request).catch(async (error: unknown) => {
-        throw isOverBound(error, options) ? tooLarge(options) : await explained(error, options)
-      }),
+    call: (name, request, timeoutMs) =>
+      client
+        .call(name, request, timeoutMs === undefined ? {} : { timeoutMs })
+        .catch(async (error: unknown) => {
+          throw isOverBound(error, options) ? tooLarge(options) : await explained(error, options)
+        }),
     rangeStream: request => explainedStream(rangePieces(client, request), options),
     watch: (request, control) => explainedStream(watchResponses(client, request, control), options),
     keepAlive: lease => explainedStream(keepAliveResponses(client, lease), options),
     snapshot: () => explainedStream(snapshotResponses(client), options),
+    fetchPast: request => explainedStream(pastResponses(client, request), options),
     lock: (name, lockOptions) => (locking ??= new KvorumClient(settings)).lock(name, lockOptions),
     close: async () => {
       await locking?.close()

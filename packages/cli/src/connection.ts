@@ -7,6 +7,8 @@ export interface ConnectOptions {
   readonly dialTimeoutMs: number
   /** Of one request; streams have none. */
   readonly requestTimeoutMs: number
+  /** Of one attempt at a read or a login. Default: short, so that another server can be tried. */
+  readonly attemptTimeoutMs?: number
   /** Null: nobody in particular asks. */
   readonly auth: AuthOptions | null
   /** Null: TLS only where an endpoint says https. */
@@ -46,7 +48,12 @@ export interface WatchControl {
  * message is for people.
  */
 export interface Connection {
-  call<Name extends RpcName>(name: Name, request: RawRequest<Name>): Promise<RawResponse<Name>>
+  /** `timeoutMs`: instead of `requestTimeoutMs`. */
+  call<Name extends RpcName>(
+    name: Name,
+    request: RawRequest<Name>,
+    timeoutMs?: number,
+  ): Promise<RawResponse<Name>>
   /** A range in pieces, for results that are too large for one answer. */
   rangeStream(request: Init<pb.RangeRequest>): AsyncIterable<pb.RangeResponse>
   /** Responses with events, with progress, or with the cancellation that ends it; survives a lost server. */
@@ -57,5 +64,7 @@ export interface Connection {
   lock(name: Uint8Array, options: Required<LockOptions>): Promise<HeldLock>
   /** A backup of everything the server knows, in pieces. */
   snapshot(): AsyncIterable<pb.SnapshotResponse>
+  /** A file for a backup of many, or the rest of one. */
+  fetchPast(request: Init<pb.FetchRequest>): AsyncGenerator<pb.FetchResponse, void, undefined>
   close(): Promise<void>
 }

@@ -41,7 +41,9 @@ export async function askEndpoint<Value>(
 ): Promise<EndpointAnswer<Value>> {
   const start = io.now()
   try {
-    const connection = await io.connect(connectOptions(globals, [endpoint]))
+    // There is no other endpoint to try, so one attempt may take all the time.
+    const options = connectOptions(globals, [endpoint])
+    const connection = await io.connect({ ...options, attemptTimeoutMs: options.requestTimeoutMs })
     try {
       const value = await ask(connection)
       return { endpoint, tookMs: io.now() - start, ok: true, value }

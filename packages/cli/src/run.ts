@@ -2,13 +2,17 @@ import { suggestion } from '@kvorum/model'
 import { type Command } from './command.js'
 import { DONE, FAILED, NOT_LET_IN } from './exitStatus.js'
 import { authCommands } from './commands/auth.js'
+import { backupCommands } from './commands/backup.js'
 import { checkCommands } from './commands/check.js'
 import { checkConfig } from './commands/checkConfig.js'
 import { completion } from './commands/completion.js'
 import { del } from './commands/del.js'
 import { dev } from './commands/dev.js'
+import { doctor } from './commands/doctor.js'
 import { downgradeCommands } from './commands/downgrade.js'
 import { endpointCommands } from './commands/endpoint.js'
+import { events } from './commands/events.js'
+import { followCommands } from './commands/follow.js'
 import { get } from './commands/get.js'
 import { hashkv } from './commands/hashkv.js'
 import { leaseCommands } from './commands/lease.js'
@@ -20,11 +24,14 @@ import { migrate } from './commands/migrate.js'
 import { nodeCommands } from './commands/node.js'
 import { options } from './commands/options.js'
 import { put } from './commands/put.js'
+import { recover } from './commands/recover.js'
 import { roleCommands } from './commands/role.js'
 import { server } from './commands/server.js'
+import { serviceCommands } from './commands/service.js'
 import { shardCommands } from './commands/shard.js'
 import { shell } from './commands/shell.js'
 import { snapshotCommands } from './commands/snapshot.js'
+import { pastCommands } from './commands/past.js'
 import { transferCommands } from './commands/transfer.js'
 import { txn } from './commands/txn.js'
 import { userCommands } from './commands/user.js'
@@ -50,14 +57,21 @@ export const COMMANDS: readonly Command[] = [
   ...memberCommands,
   ...nodeCommands,
   ...shardCommands,
+  ...serviceCommands,
+  ...backupCommands,
   ...snapshotCommands,
+  recover,
   ...transferCommands,
+  ...pastCommands,
   hashkv,
   migrate,
   ...maintenanceCommands,
   ...endpointCommands,
+  doctor,
+  events,
   ...downgradeCommands,
   makeMirror,
+  ...followCommands,
   ...checkCommands,
   shell(() => COMMANDS, run),
   completion(() => COMMANDS),

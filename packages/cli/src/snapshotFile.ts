@@ -6,10 +6,21 @@ import type { pb } from '@kvorum/protocol'
 const HASH_BYTES = 32
 const SECTOR_BYTES = 512
 
-type Piece = Pick<pb.SnapshotResponse, 'blob' | 'version' | 'remaining_bytes'>
+export type Piece = Pick<pb.SnapshotResponse, 'blob' | 'version' | 'remaining_bytes'>
 
 /** Told how many bytes have come, and how many have not. */
 type Told = (got: number, left: number) => void
+
+/** What brings the bytes into the file, in their order. */
+export interface Writer {
+  write(bytes: Uint8Array): Promise<void>
+  end(): Promise<void>
+}
+
+const plainWriter = (handle: FileHandle): Writer => ({
+  write: bytes => handle.writeFile(bytes),
+  end: () => Promise.resolve(),
+})
 
 export interface SavedSnapshot {
   readonly bytes: number
@@ -25,11 +36,14 @@ export async function saveSnapshot(
   file: string,
   responses: AsyncIterable<Piece>,
   told: Told = () => undefined,
+  writerOn: (handle: FileHandle) => Writer = plainWriter,
 ): Promise<SavedSnapshot> {
   const part = `${file}.part`
   const handle = await create(part)
   try {
-    const saved = await receive(handle, responses, told)
+    const writer = writerOn(handle)
+    const saved = await receive(writer, responses, told)
+    await writer.end()
     await handle.sync()
     await handle.close()
     await rename(part, file)
@@ -64,18 +78,14 @@ async function syncName(file: string): Promise<void> {
 }
 
 /** The hash may come in a message of its own, or not: the last bytes are held back until there are no more. */
-async function receive(
-  handle: FileHandle,
-  responses: AsyncIterable<Piece>,
-  told: Told,
-): Promise<SavedSnapshot> {
+async function receive(writer: Writer, responses: AsyncIterable<Piece>, told: Told): Promise<SavedSnapshot> {
   const hash = createHash('sha256')
   let tail: Buffer = Buffer.alloc(0)
   let bytes = 0
   let version = ''
   for await (const { blob, version: said, remaining_bytes: left } of responses) {
     version ||= said
-    await handle.writeFile(blob)
+    await writer.write(blob)
     bytes += blob.length
     told(bytes, Number(left))
     const all = Buffer.concat([tail, blob])

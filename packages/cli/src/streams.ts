@@ -32,7 +32,7 @@ export async function* watchResponses(
           const fresh = newerThan(response, next)
           if (fresh !== null) yield fresh
           if (response.canceled) return
-          next = Math.max(next, ...response.events.map(event => (event.kv?.mod_revision ?? 0) + 1))
+          next = Math.max(next, (response.events.at(-1)?.kv?.mod_revision ?? -1) + 1)
         }
       }
     } catch (error) {
@@ -86,6 +86,17 @@ export async function* snapshotResponses(
 ): AsyncGenerator<pb.SnapshotResponse, void, undefined> {
   const stream = await source.stream('etcdserverpb.Maintenance/Snapshot')
   stream.send({})
+  stream.halfClose()
+  yield* stream
+}
+
+/** A file for a backup, or the rest of one. */
+export async function* pastResponses(
+  source: StreamSource,
+  request: Init<pb.FetchRequest>,
+): AsyncGenerator<pb.FetchResponse, void, undefined> {
+  const stream = await source.stream('kvorum.v1.Past/Fetch')
+  stream.send(request)
   stream.halfClose()
   yield* stream
 }

@@ -10,7 +10,7 @@ t.setTimeout(300_000)
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const rooms = readWorkspace(ROOT)
 /** Rooms that nobody imports. */
-const PROGRAMS = ['examples', 'release', 'bench']
+const PROGRAMS = ['console', 'examples', 'release', 'bench']
 const internal = (names: readonly string[]): string[] =>
   names.filter(name => name.startsWith('@kvorum/')).map(name => name.slice('@kvorum/'.length))
 

@@ -40,6 +40,8 @@ t.test('get asks for what the flags say', async t => {
     ['get k --order DESCEND', { sort_order: 2, sort_target: 0 }],
     ['get k --sort-by value --order descend', { sort_order: 2, sort_target: 4 }],
     ['get k --consistency=s', { serializable: true }],
+    ['get k --max-age=1m30s', { serializable: false, max_age_ms: 90_000 }],
+    ['get k --consistency=s --max-age 500ms', { serializable: false, max_age_ms: 500 }],
     ['get k --min-mod-rev 2 --max-mod-rev 3', { min_mod_revision: 2, max_mod_revision: 3 }],
     ['get k --min-create-rev 4 --max-create-rev 5', { min_create_revision: 4, max_create_revision: 5 }],
   ]

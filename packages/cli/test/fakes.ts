@@ -36,6 +36,8 @@ export interface Script {
   readonly secrets?: readonly string[]
   /** SRV records by name. */
   readonly services?: Readonly<Record<string, readonly ServiceAddress[]>>
+  /** What each fetch of a file brings, or how it ends. */
+  readonly past?: readonly (readonly object[])[]
   /** The pieces of a snapshot. */
   readonly snapshot?: readonly Uint8Array[]
 }
@@ -57,6 +59,7 @@ export function record(script: Script = {}): Recorder {
   const connects: ConnectOptions[] = []
   const prompts: string[] = []
   let closed = 0
+  let fetches = 0
   let clock = 0
   let memory = 0
   const answer = (name: RpcName): unknown => {
@@ -88,6 +91,13 @@ export function record(script: Script = {}): Recorder {
     snapshot: async function* () {
       calls.push({ name: 'snapshot', request: null })
       for (const blob of script.snapshot ?? []) yield { header: null, remaining_bytes: 0, blob, version: '' }
+    },
+    fetchPast: async function* (request) {
+      calls.push({ name: 'fetchPast', request })
+      for (const each of script.past?.[fetches++] ?? []) {
+        if (each instanceof Error) throw each
+        yield codec('kvorum.v1.FetchResponse').fromJson({ header: HEADER, ...each })
+      }
     },
     lock: async (name, { ttl, value }) => {
       calls.push({ name: 'lock', request: { name, ttl, value } })

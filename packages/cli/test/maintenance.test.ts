@@ -182,6 +182,18 @@ t.test('member list', async t => {
     (await play('member list -w fields', { answers })).out,
     /"ClientURL" : "http:\/\/a:2"\n"IsLearner" : false\n\n/,
   )
+  t.notMatch((await play('member list -w json', { answers })).out, /zone/, 'as from etcd')
+  const members = MEMBERS.members.map((member, at) => (at === 0 ? { ...member, zone: 'Berlin' } : member))
+  const zoned = { answers: { [MEMBER_LIST]: { ...MEMBERS, members } } }
+  t.equal(
+    (await play('member list', zoned)).out,
+    lines(
+      'a, started, a, http://p:1, http://a:1,http://a:2, false, Berlin',
+      'b, unstarted, , http://p:2, , true, ',
+    ),
+  )
+  t.match((await play('member list -w table', zoned)).out, /\| IS LEARNER \| +ZONE +\|/)
+  t.match((await play('member list -w fields', zoned)).out, /"IsLearner" : false\n"Zone" : "Berlin"\n/)
 })
 
 t.test('move-leader finds the leader though another member is down', async t => {

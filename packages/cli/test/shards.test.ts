@@ -95,6 +95,16 @@ t.test('node list', async t => {
   t.match((await play('node list -w fields', { answers })).out, /"NodeID" : 11\n"Name" : "b"\n/)
 })
 
+t.test('shard merge', async t => {
+  t.match(await play('shard merge 3 4'), {
+    status: 0,
+    out: /^Merging shards 3 and 4;/,
+    calls: [{ request: { shard: 3, other: 4 } }],
+  })
+  t.match(await play('shard merge 3'), { status: 128, calls: [] })
+  t.match(await play('shard merge 3 x'), { status: 128, calls: [] })
+})
+
 t.test('shard split', async t => {
   t.match(await play('shard split --at m', { answers: { [SPLIT]: { right: '4' } } }), {
     status: 0,

@@ -17,6 +17,8 @@ export interface Channel {
   readonly settings: Settings
   /** Aborted when the client is closed. */
   readonly closing: AbortSignal
+  /** Its keys are those of a namespace. */
+  readonly isPart?: boolean
   unary<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,

@@ -38,7 +38,9 @@ const TURNED_DOWN: ReadonlySet<number> = new Set([
 
 /** Refusals under other statuses of which the same is known... */
 const TURNED_DOWN_CODES: ReadonlySet<ErrorCode> = new Set([
+  'learner',
   'noSpace',
+  'quotaExceeded',
   'diskFull',
   'tooManyLeases',
   'tooManyRequests',
@@ -83,7 +85,7 @@ export function classify(error: ServiceError, kind: CallKind): KvorumError {
   if (NEVER_SENT.some(text => text.test(details))) return notConnected(details, error)
   const refusal = TOO_LARGE.test(details) ? 'requestTooLarge' : refusalOf(details)
   const outcome = kind === 'read' ? 'notApplied' : (toldOutcome(error) ?? likelyOutcome(grpcStatus, refusal))
-  const passing = PASSING.has(grpcStatus) || refusal === 'tooManyRequests'
+  const passing = (PASSING.has(grpcStatus) && refusal !== 'tooOld') || refusal === 'tooManyRequests'
   const code: KvorumErrorCode =
     refusal === null ? `ERR_KV_${Status[grpcStatus] ?? 'UNKNOWN'}` : codeOf(refusal)
   const retryable = passing && outcome === 'notApplied'

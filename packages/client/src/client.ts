@@ -192,6 +192,17 @@ export class KvorumClient extends Keyspace {
     return snapshotPieces(this.#transport, options.signal)
   }
 
+  /**
+   * The newest revision that there was at a time, for reads of the past; null: the cluster does not know. Members look once a
+   * second. Only kvorum servers tell.
+   */
+  async revisionAt(time: Date | number, options: CallOptions = {}): Promise<number | null> {
+    const at = Math.floor(Number(time))
+    if (!Number.isSafeInteger(at)) throw invalid('the time is not a date')
+    const { found } = await this.#call('call', METHODS.revisionAt, { time: at }, 'read', options)
+    return found === null ? null : found.revision
+  }
+
   /** `name`: of the options that the call may have. */
   #call<Request, Response>(
     name: Parameters<typeof callWith>[1],

@@ -90,7 +90,7 @@ export class Endpoints {
       const each = all[(this.#turn + at) % all.length]!
       if (tried.has(each)) continue
       // Every state is read, so that every lost connection is set going again.
-      const rank = this.#rankOf(each)
+      const rank = each.standing.isLearner && route?.mayBeOld !== true ? 5 : this.#rankOf(each)
       if (rank < best) among = []
       best = Math.min(best, rank)
       if (rank === best) among.push(each)
@@ -135,6 +135,7 @@ export class Endpoints {
     for (const one of found) {
       const target = after.get(addressOf(one)) ?? this.#known(one) ?? this.#options.open(one)
       this.#options.weigh(target, one)
+      if (one.isLearner !== undefined) target.standing.isLearner = one.isLearner
       after.set(target.address, target)
     }
     this.#all = [...after.values()]

@@ -39,6 +39,7 @@ export function fencedBy(channel: Channel, lock: Fence): Channel {
   return {
     settings: channel.settings,
     closing: channel.closing,
+    isPart: channel.isPart === true,
     stream: method => channel.stream(method),
     unary: async (method, request, kind, options) => {
       const write = kind === 'write' ? WRITES.get(method.path) : undefined

@@ -6,8 +6,9 @@ import { KvorumError } from './error.js'
 import { isIdle, localReadOf, type LocalRead } from './localRead.js'
 import { METHODS, type Method } from './method.js'
 import { timeoutOf, type Settings } from './options.js'
+import type { Ask } from './servers/ask.js'
+import { Distances } from './servers/distances.js'
 import type { Guide } from './servers/guide.js'
-import { byLatency } from './servers/strategy.js'
 import { Route } from './servers/route.js'
 import type { OpenStream, Transport } from './transport.js'
 
@@ -28,7 +29,7 @@ export class FreshChannel implements Channel {
   readonly closing: AbortSignal
   readonly #transport: Transport
   readonly #guide: Guide
-  readonly #nearest = byLatency()
+  readonly #distances: Distances
   /** Servers that were asked in vain, and until when others are asked instead. */
   readonly #behind = new WeakMap<Target, number>()
   /** The newest that any answer has told of. */
@@ -41,6 +42,8 @@ export class FreshChannel implements Channel {
     this.closing = transport.closing
     this.#transport = transport
     this.#guide = guide
+    const ask: Ask = (target, method, request) => transport.aside(target, method, request)
+    this.#distances = new Distances(ask, transport.settings.clock)
   }
 
   unary<Request, Response>(
@@ -58,44 +61,85 @@ export class FreshChannel implements Channel {
 
   async #fresh<Request, Response>(
     method: Method<Request, Response>,
-    { local, current }: LocalRead<Init<Request>>,
+    read: LocalRead<Init<Request>>,
     options: CarriedOptions,
   ): Promise<Response> {
     const { clock } = this.settings
     const startedAt = clock.now()
-    const answer = await this.#local(method, local, options)
-    if (answer !== null) return answer
-    const timeoutMs = timeoutOf(this.settings, options) - (clock.now() - startedAt)
-    return this.#current(method, current, 'read', { ...options, timeoutMs })
+    const left = (): CarriedOptions => ({
+      ...options,
+      timeoutMs: timeoutOf(this.settings, options) - (clock.now() - startedAt),
+    })
+    const current = (): Promise<Response> => this.#current(method, read.current, 'read', left())
+    if (options.maxAgeMs === undefined) return (await this.#local(method, read.local, options)) ?? current()
+    try {
+      return (await this.#aged(method, read, options.maxAgeMs, left)) ?? (await current())
+    } catch (error) {
+      if (!(error instanceof KvorumError && error.code === 'ERR_KV_TOO_OLD')) throw error
+      // It is cut off, which others need not be. If they are, it is the one that says what is wrong.
+      return current().catch(() => Promise.reject(error))
+    }
   }
 
-  /** Null: what it would answer is, or may be, too old. */
+  /** Null: what it would answer is too old. */
   async #local<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
     options: CarriedOptions,
   ): Promise<Response | null> {
-    const { maxAgeMs } = options
-    if (maxAgeMs !== undefined && this.settings.clock.now() - this.#currentAt >= maxAgeMs) return null
     const route = new Route('read')
+    route.mayBeOld = true
     route.isUnfit = target => this.settings.clock.now() < (this.#behind.get(target) ?? 0)
-    if (maxAgeMs !== undefined) route.suits = this.#nearest
+    const answer = await this.#seen(method, request, options, route)
+    if (answer === null && route.target !== null)
+      this.#behind.set(route.target, this.settings.clock.now() + BEHIND_MS)
+    return answer
+  }
+
+  /**
+   * Asks the nearest server, which may know by itself that its copy is new enough; where it does not say so, it is this client that
+   * has to know. Once more if the client has seen something newer: the server then asks the others, and is as far as the client is.
+   */
+  async #aged<Request, Response>(
+    method: Method<Request, Response>,
+    { local, aged, renewed }: LocalRead<Init<Request>>,
+    maxAgeMs: number,
+    options: () => CarriedOptions,
+  ): Promise<Response | null> {
+    if (maxAgeMs === 0) return null
+    const ask = async (request: Init<Request>, isKnown: boolean): Promise<Response | null> => {
+      const sentAt = this.settings.clock.now()
+      const route = new Route('read')
+      route.mayBeOld = true
+      route.suits = among => this.#distances.nearest(among)
+      const answer = await this.#seen(method, request, options(), route)
+      const ageMs = ageIn(answer)
+      if (answer !== null && (ageMs > 0 || !isKnown))
+        this.#currentAt = Math.max(this.#currentAt, sentAt - ageMs)
+      return answer
+    }
+    const isKnown = this.settings.clock.now() - this.#currentAt < maxAgeMs
+    return (await ask(isKnown ? local : aged, isKnown)) ?? (await ask(renewed, false))
+  }
+
+  /** Null: it is older than what this client has seen. */
+  async #seen<Request, Response>(
+    method: Method<Request, Response>,
+    request: Init<Request>,
+    options: CarriedOptions,
+    route: Route,
+  ): Promise<Response | null> {
     const needed = this.#revision
     try {
       const answer = await this.#guide.unary(method, request, 'read', options, route)
       const revision = revisionIn(answer)
-      if (revision < needed) return this.#tooOld(route)
+      if (revision < needed) return null
       this.#revision = Math.max(this.#revision, revision)
       return answer
     } catch (error) {
-      if (error instanceof KvorumError && error.code === 'ERR_KV_FUTURE_REVISION') return this.#tooOld(route)
+      if (error instanceof KvorumError && error.code === 'ERR_KV_FUTURE_REVISION') return null
       throw error
     }
-  }
-
-  #tooOld({ target }: Route): null {
-    if (target !== null) this.#behind.set(target, this.settings.clock.now() + BEHIND_MS)
-    return null
   }
 
   async #current<Request, Response>(
@@ -126,5 +170,10 @@ export class FreshChannel implements Channel {
   }
 }
 
-const revisionIn = (answer: unknown): number =>
-  (answer as { readonly header: pb.ResponseHeader | null }).header?.revision ?? 0
+const headerOf = (answer: unknown): pb.ResponseHeader | null =>
+  (answer as { readonly header: pb.ResponseHeader | null } | null)?.header ?? null
+
+const revisionIn = (answer: unknown): number => headerOf(answer)?.revision ?? 0
+
+/** Since when a server that answered by itself had known that its copy was the newest; 0: it has asked the others, or does not say. */
+const ageIn = (answer: unknown): number => headerOf(answer)?.age_ms ?? 0

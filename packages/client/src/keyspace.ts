@@ -30,14 +30,10 @@ import { pagesOf, type PagesOptions } from './pages.js'
 import { Barrier } from './recipes/barrier.js'
 import { campaign, leaderOf, leadersOf, type Leadership } from './recipes/election.js'
 import { takeLock, takeSemaphore, type Lock, type LockOptions } from './recipes/lock.js'
+import { ChangeStream, type ChangeStreamOptions } from './recipes/changeStream.js'
 import { Queue, type QueueOptions } from './recipes/queue.js'
-import {
-  instancesOf,
-  register,
-  type Instance,
-  type RegisterOptions,
-  type Registration,
-} from './recipes/service.js'
+import { instancesOf, type Instance } from './recipes/instances.js'
+import { register, type RegisterOptions, type Registration } from './recipes/service.js'
 import { transact, type Transaction } from './recipes/transact.js'
 import { viewOf, type ViewOptions } from './recipes/view.js'
 import { isReadOnly, TxnBuilder, txnRequest, txnResult, type Txn, type TxnResult } from './txn.js'
@@ -211,6 +207,11 @@ export class Keyspace {
     return new Barrier(this, name)
   }
 
+  /** Changes of these keys, read by one process at a time, which go on after a restart where they were. */
+  changeStream(name: Bytes, keys: Keys, options: ChangeStreamOptions = {}): ChangeStream {
+    return new ChangeStream(this, name, keys, options)
+  }
+
   /** A queue of jobs. Each job is taken by one worker. */
   queue(name: Bytes, options: QueueOptions = {}): Queue {
     return new Queue(this, name, options)
@@ -229,12 +230,12 @@ export class Keyspace {
     return viewOf(this, keys, options)
   }
 
-  /** Registers a server of a service for as long as this process lives. */
+  /** Registers a server of a service for as long as this process lives. With a check, the cluster looks whether it answers. */
   register(service: Bytes, instance: Instance, options: RegisterOptions = {}): Promise<Registration> {
-    return register(this, service, instance, options)
+    return register(this, service, instance, { ...options, isPart: this.#channel.isPart === true })
   }
 
-  /** The servers of a service, and the updated list after every change. */
+  /** The healthy servers of a service, and the updated list after every change. */
   instances(service: Bytes, options: ViewOptions = {}): AsyncGenerator<readonly Instance[], void, undefined> {
     return instancesOf(this, service, options)
   }

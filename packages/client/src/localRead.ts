@@ -4,6 +4,10 @@ import { METHODS } from './method.js'
 /** A read that one server may answer by itself, and the same as one for which it needs a majority. */
 export interface LocalRead<Request> {
   readonly local: Request
+  /** One server may answer it if it knows by itself that its copy is new enough; those that know nothing of that ask a majority. */
+  readonly aged: Request
+  /** The same of a copy that is as good as the newest. */
+  readonly renewed: Request
   readonly current: Request
 }
 
@@ -14,14 +18,21 @@ export function localReadOf<Request>(
   maxAgeMs: number | undefined,
 ): LocalRead<Request> | null {
   const range = request as Init<pb.RangeRequest>
-  if (path === METHODS.range.path && (range.serializable === true || maxAgeMs !== undefined))
+  if (path === METHODS.range.path && (range.serializable === true || maxAgeMs !== undefined)) {
+    const max_age_ms = Math.floor(Math.min(maxAgeMs ?? 0, Number.MAX_SAFE_INTEGER))
+    const current = { ...request, serializable: false }
     return {
-      local: { ...request, serializable: true },
-      current: { ...request, serializable: false },
+      local: { ...request, serializable: true, max_age_ms },
+      aged: { ...current, max_age_ms },
+      renewed: { ...current, max_age_ms: 1 },
+      current,
     }
+  }
   if (path !== METHODS.txn.path) return null
   const txn = request as Init<pb.TxnRequest>
-  return isLocal(txn) ? { local: request, current: currentTxn(txn) as Request } : null
+  if (!isLocal(txn)) return null
+  const current = currentTxn(txn) as Request
+  return { local: request, aged: current, renewed: current, current }
 }
 
 /** A transaction without operations has nothing that could ask for more than one server knows: its answer proves nothing. */

@@ -218,8 +218,29 @@ export const METHODS = {
     'kvorum.v1.OpenSessionRequest',
     'kvorum.v1.OpenSessionResponse',
   ),
+  revisionAt: method(
+    'kvorum.v1.Past/RevisionAt',
+    'kvorum.v1.RevisionAtRequest',
+    'kvorum.v1.RevisionAtResponse',
+  ),
+  pastFetch: method('kvorum.v1.Past/Fetch', 'kvorum.v1.FetchRequest', 'kvorum.v1.FetchResponse'),
+  clusterReport: method(
+    'kvorum.v1.Report/Cluster',
+    'kvorum.v1.ClusterReportRequest',
+    'kvorum.v1.ClusterReportResponse',
+  ),
+  clusterEvents: method(
+    'kvorum.v1.Report/Events',
+    'kvorum.v1.ClusterEventsRequest',
+    'kvorum.v1.ClusterEventsResponse',
+  ),
   shardList: method('kvorum.v1.Shard/List', 'kvorum.v1.ListShardsRequest', 'kvorum.v1.ListShardsResponse'),
   shardSplit: method('kvorum.v1.Shard/Split', 'kvorum.v1.SplitShardRequest', 'kvorum.v1.SplitShardResponse'),
+  shardMerge: method(
+    'kvorum.v1.Shard/Merge',
+    'kvorum.v1.MergeShardsRequest',
+    'kvorum.v1.MergeShardsResponse',
+  ),
   shardMove: method('kvorum.v1.Shard/Move', 'kvorum.v1.MoveReplicaRequest', 'kvorum.v1.MoveReplicaResponse'),
   shardTransfer: method(
     'kvorum.v1.Shard/Transfer',

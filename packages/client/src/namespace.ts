@@ -22,6 +22,7 @@ export function below(channel: Channel, prefix: Uint8Array): Channel {
   return {
     settings: channel.settings,
     closing: channel.closing,
+    isPart: true,
     unary: async (method, request, kind, options) =>
       changed(off, await channel.unary(method, changed(onto, request), kind, options)),
     stream: method =>

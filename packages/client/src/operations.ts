@@ -31,9 +31,9 @@ export interface ReadOptions {
    */
   readonly serializable?: boolean
   /**
-   * Bounded staleness: the answer includes every write that was acknowledged at least this many milliseconds before the call. If
-   * a write or linearizable read of this client was confirmed by a majority within that time, the nearest server answers from its
-   * own replica. Otherwise the read is linearizable.
+   * Bounded staleness: the answer includes every write that was acknowledged at least this many milliseconds before the call. The
+   * nearest server, which may be a learner, answers from its own replica if it or this client has heard from a majority within that
+   * time. Otherwise the read is linearizable. It fails with `ERR_KV_TOO_OLD` if no majority can be reached.
    */
   readonly maxAgeMs?: number
 }

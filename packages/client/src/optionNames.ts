@@ -1,6 +1,7 @@
 import type { LeaseOptions } from './keyspace.js'
 import { invalid } from './error.js'
 import { shown } from './numbers.js'
+import type { ChangeStreamOptions } from './recipes/changeStream.js'
 import type { LockOptions } from './recipes/lock.js'
 import type { QueueOptions } from './recipes/queue.js'
 import type { RegisterOptions } from './recipes/service.js'
@@ -55,7 +56,8 @@ const watch: NamesOf<WatchOptions> = {
 const lease: NamesOf<LeaseOptions> = { ...call, id: true }
 const lock: NamesOf<LockOptions> = { ttl: true, value: true, signal: true }
 const queue: NamesOf<QueueOptions> = { ttl: true }
-const register: NamesOf<RegisterOptions> = { id: true, ttl: true }
+const changeStream: NamesOf<ChangeStreamOptions> = { begin: true, only: true, ttl: true, signal: true }
+const register: NamesOf<RegisterOptions> = { id: true, ttl: true, check: true }
 const view: NamesOf<ViewOptions> = { signal: true }
 const connect: NamesOf<ConnectOptions> = {
   endpoints: true,
@@ -106,6 +108,7 @@ const NAMES = {
   lease,
   lock,
   queue,
+  changeStream,
   register,
   view,
   compact: { ...call, physical: true },

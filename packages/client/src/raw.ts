@@ -90,6 +90,9 @@ const READS: ReadonlySet<RpcName> = new Set([
   'etcdserverpb.Auth/UserList',
   'etcdserverpb.Auth/RoleGet',
   'etcdserverpb.Auth/RoleList',
+  'kvorum.v1.Past/RevisionAt',
+  'kvorum.v1.Report/Cluster',
+  'kvorum.v1.Report/Events',
   'kvorum.v1.Shard/List',
   'kvorum.v1.Shard/Plan',
 ])

@@ -171,14 +171,12 @@ export class Transport {
     if (!isServiceError(error)) return error
     const failure = classify(error, kind)
     if (failure.retryable || failure.indeterminate) endpoint.avoid()
-    if (refusesToken(error.details) && !renewed && this.#session.renew(metadata)) {
-      return new KvorumError(failure.code, failure.message, {
-        grpcStatus: failure.grpcStatus,
-        retryable: true,
-        cause: new TokenRefused(),
-      })
-    }
-    return failure
+    if (refusesToken(error.details) && !renewed && this.#session.renew(metadata))
+      return atOnce(failure, new TokenRefused())
+    if (failure.code !== 'ERR_KV_LEARNER') return failure
+    const isNews = !endpoint.standing.isLearner
+    endpoint.standing.isLearner = true
+    return isNews && !this.#endpoints.isOne ? atOnce(failure, new AskedLearner()) : failure
   }
 
   async #repeated<Value>(
@@ -197,11 +195,12 @@ export class Transport {
       } catch (error) {
         if (call.aborted !== null || !(error instanceof KvorumError) || !error.retryable) throw error
         const refused = error.cause instanceof TokenRefused
-        const pause = refused ? 0 : backoffMs(retry, failures, clock.random())
+        const isAtOnce = refused || error.cause instanceof AskedLearner
+        const pause = isAtOnce ? 0 : backoffMs(retry, failures, clock.random())
         if (failures >= retry.attemptsMax || clock.now() + pause >= deadline) throw error
         renewed ||= refused
         logger.debug({ code: error.code, failures, pause }, 'call failed, trying again')
-        await sleep(clock, pause)
+        if (pause > 0) await sleep(clock, pause)
         if (call.aborted !== null) throw error
       }
     }
@@ -225,5 +224,12 @@ export class Transport {
   }
 }
 
+/** What another attempt need not wait for. */
+const atOnce = ({ code, message, grpcStatus }: KvorumError, cause: Error): KvorumError =>
+  new KvorumError(code, message, { grpcStatus, retryable: true, cause })
+
 /** Marks an error that only a stale token caused. */
 class TokenRefused extends Error {}
+
+/** Marks one of a server that was not known to be a learner: others may answer. */
+class AskedLearner extends Error {}

@@ -64,6 +64,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   #next: number
   #handedOut: number | null = null
   #failures = 0
+  #hasStarted = false
   #tellStarted!: (revision: number) => void
   #tellRefused!: (error: unknown) => void
 
@@ -168,17 +169,23 @@ export class Watcher implements AsyncIterable<WatchEvent> {
         stream.cancel()
       }
     } catch (error) {
-      if (stop.aborted || !(error instanceof KvorumError) || !error.retryable) throw error
+      if (stop.aborted || !(error instanceof KvorumError) || !this.#survives(error)) throw error
       settings.logger.debug({ code: error.code, next: this.#next }, 'watch lost its server')
     }
     this.#failures++
     await sleep(settings.clock, backoffMs(settings.retry, this.#failures, settings.clock.random()), stop)
   }
 
+  /** A running watch can reconnect to a learner while a member is being replaced. It waits for a voter then. */
+  #survives({ retryable, code }: KvorumError): boolean {
+    return retryable || (this.#hasStarted && code === 'ERR_KV_LEARNER')
+  }
+
   async #receive(response: pb.WatchResponse): Promise<void> {
     if (response.canceled) throw cancelError(response)
     this.#failures = 0
     if (response.created) {
+      this.#hasStarted = true
       if (this.#next === 0) this.#next = revisionOf(response) + 1
       this.#tellStarted(this.#next - 1)
       return

@@ -11,6 +11,7 @@ import {
   type ConnectOptions,
   type KvorumClient,
 } from '@kvorum/client'
+import { ERRORS } from '@kvorum/protocol'
 import { backoffMs } from '#src/backoff.js'
 import { classify } from '#src/classify.js'
 import { Endpoint, parseEndpoint } from '#src/endpoint.js'
@@ -199,6 +200,11 @@ t.test('a write that was turned down says so, by a stable code', async t => {
     [status.INVALID_ARGUMENT, 'etcdserver: key is not provided', 'ERR_KV_EMPTY_KEY'],
     [status.NOT_FOUND, 'etcdserver: requested lease not found', 'ERR_KV_LEASE_NOT_FOUND'],
     [status.RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded', 'ERR_KV_NO_SPACE'],
+    [
+      status.RESOURCE_EXHAUSTED,
+      `${ERRORS.quotaExceeded.text}: user:ann has 5 of 5 keys`,
+      'ERR_KV_QUOTA_EXCEEDED',
+    ],
     [status.PERMISSION_DENIED, 'etcdserver: permission denied', 'ERR_KV_PERMISSION_DENIED'],
     [status.OUT_OF_RANGE, 'etcdserver: mvcc: required revision has been compacted', 'ERR_KV_COMPACTED'],
   ] as const) {

@@ -190,10 +190,12 @@ t.test('addresses of members: one of each, as secure as before', async t => {
     member('', false, 'http://d:1', 'https://d:1'),
   ]
   const endpoints = (isSecure: boolean, known = '') =>
-    listedIn(members, isSecure, address => address === known).map(({ endpoint }) => endpoint)
-  t.same(endpoints(false), ['http://a:1'])
-  t.same(endpoints(false, 'a:3'), ['http://a:3'])
-  t.same(endpoints(true), ['https://a:2', 'https://b:1'])
+    listedIn(members, isSecure, address => address === known).map(
+      ({ endpoint, isLearner }) => `${endpoint}${isLearner === true ? ' learns' : ''}`,
+    )
+  t.same(endpoints(false), ['http://a:1', 'http://c:1 learns'])
+  t.same(endpoints(false, 'a:3'), ['http://a:3', 'http://c:1 learns'])
+  t.same(endpoints(true), ['https://a:2', 'https://b:1', 'https://c:1 learns'])
 })
 
 t.test('a logger hears of what cannot be followed', async t => {

@@ -1,12 +1,14 @@
 import t, { type Test } from 'tap'
 import { status } from '@grpc/grpc-js'
 import { connect, op, type KvorumClient } from '@kvorum/client'
+import { ERRORS } from '@kvorum/protocol'
 import { FakeServer, until } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
 
 const PUT = 'etcdserverpb.KV/Put'
 const RANGE = 'etcdserverpb.KV/Range'
 const TXN = 'etcdserverpb.KV/Txn'
+const STATUS = 'etcdserverpb.Maintenance/Status'
 
 /** One server that leads, and one behind it; each says how its reads were asked for. */
 async function pairOf(t: Test) {
@@ -148,4 +150,70 @@ t.test('a bounded age can be told wherever entries are read', async t => {
   reads.length = 0
   await all(db)
   t.ok(reads.filter(read => read !== 'majority').length >= 4, reads.join())
+})
+
+/** A voter that is asked by all, and a learner that knows by itself how old its copy is; each read as it was asked for. */
+async function withLearner(t: Test) {
+  const servers = [await FakeServer.start(t), await FakeServer.start(t)] as const
+  const [voter, learner] = servers
+  const reads: string[] = []
+  const store = { revision: 10, known: 10, ageMs: 40, isCutOff: false }
+  voter.unary(PUT, () => ({ header: { revision: ++store.revision } }))
+  voter.unary(RANGE, () => {
+    reads.push('voter')
+    return store.isCutOff
+      ? { code: status.UNAVAILABLE, details: 'gone' }
+      : { header: { revision: store.revision } }
+  })
+  learner.unary(RANGE, ({ serializable, max_age_ms }) => {
+    if (!serializable && max_age_ms === 0) {
+      reads.push('refused')
+      return { code: status.FAILED_PRECONDITION, details: 'etcdserver: rpc not supported for learner' }
+    }
+    if (store.isCutOff) return { code: status.UNAVAILABLE, details: ERRORS.tooOld.text }
+    const isOwn = store.ageMs < max_age_ms
+    reads.push(isOwn ? 'own' : 'asked')
+    if (!isOwn) store.known = store.revision
+    return { header: { revision: store.known, age_ms: isOwn ? store.ageMs : 0 } }
+  })
+  // Of the voter nobody learns how far away it is.
+  voter.unary(STATUS, () => ({ code: status.UNAVAILABLE, details: 'busy' }))
+  learner.unary(STATUS, () => ({}))
+  const endpoints = servers.map(({ endpoint }) => endpoint)
+  const clock = new ManualClock()
+  const db = await connect({ endpoints, clock, toLeader: false })
+  t.teardown(() => db.close())
+  const isNear = async (): Promise<boolean> => {
+    reads.length = 0
+    await db.get('k', { maxAgeMs: 500 })
+    return reads.join() === 'own'
+  }
+  return { db, reads, store, isNear }
+}
+
+t.test('a learner is asked only for what may be old', async t => {
+  const { db, reads, isNear } = await withLearner(t)
+  for (let at = 0; at < 8; at++) await db.get('k')
+  t.equal(reads.filter(read => read === 'refused').length, 1, 'one refusal is enough')
+  t.equal(reads.filter(read => read === 'voter').length, 8, 'and nobody notices')
+  await until(() => reads.join() === 'own', 'the nearest is known', 10_000, isNear)
+  for (let at = 0; at < 8; at++) t.ok(await isNear())
+})
+
+t.test('a copy that is older than what was written asks the others once', async t => {
+  const { db, reads, store, isNear } = await withLearner(t)
+  await until(() => reads.join() === 'own', 'the nearest is known', 10_000, isNear)
+  await db.put('k', 'v')
+  t.not(store.known, store.revision)
+  t.notOk(await isNear())
+  t.same(reads, ['own', 'asked'])
+  t.ok(await isNear())
+})
+
+t.test('where nobody can tell how old a copy is, the refusal says so', async t => {
+  const { db, store } = await withLearner(t)
+  await db.get('k', { maxAgeMs: 500 })
+  store.isCutOff = true
+  const read = db.get('k', { maxAgeMs: 500, retry: { attemptsMax: 1 } })
+  await t.rejects(read, { code: 'ERR_KV_TOO_OLD', outcome: 'notApplied' })
 })

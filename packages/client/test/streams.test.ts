@@ -86,6 +86,24 @@ t.test('a watch tells whole revisions, from where it is asked', async t => {
   await until(() => history.streams[0]!.cancelled, 'breaking out ends the stream')
 })
 
+t.test('a running watch waits for a learner to be promoted; a new one is refused', async t => {
+  const server = await FakeServer.start(t)
+  const refusal = { code: status.FAILED_PRECONDITION, details: 'etcdserver: rpc not supported for learner' }
+  const roles = ['learner', 'voter', 'learner', 'learner', 'voter']
+  server.duplex(WATCH, stream => {
+    const role = roles.shift()
+    stream.on('data', () => {
+      if (role === 'learner') return void stream.emit('error', Object.assign(new Error(), refusal))
+      stream.write({ header: headerAt(4), created: true })
+      if (roles.length > 0) stream.end()
+      else stream.write({ header: headerAt(5), events: [put('k', 5)] })
+    })
+  })
+  const db = await clientOf(t, [server], { clock: new HastyClock() })
+  await t.rejects(db.watch('k').started, { code: 'ERR_KV_LEARNER' })
+  t.match(await db.watch('k').batches().next(), { value: { revision: 5 } })
+})
+
 t.test('a watch goes on after every kind of disconnect, without a gap and without a double', async t => {
   const servers = [await FakeServer.start(t), await FakeServer.start(t)]
   const histories = servers.map(server => serveHistory(server, 4))

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { connect } from '@kvorum/client'
+import { connect, type KvorumError } from '@kvorum/client'
 import { startCluster, startNode, type EmbeddedNode } from '@kvorum/embed'
 
 t.setTimeout(120_000)
@@ -49,6 +49,34 @@ t.test('three nodes in one process go on when one of them is closed, and take it
   const again = await cluster.restart(0)
   t.equal((await again.db.get('k', { timeoutMs: 60_000 }))?.text(), '2')
   await t.rejects(cluster.restart(3), { code: 'ERR_KV_INVALID_ARGUMENT' })
+})
+
+/** Until the member has counted, and heard of what the others wrote. */
+async function refuses({ db }: EmbeddedNode): Promise<void> {
+  for (;;) {
+    const error = await db.put('q/more', '', { timeoutMs: 60_000 }).then(
+      () => null,
+      (error: unknown) => error as KvorumError,
+    )
+    if (error?.code === 'ERR_KV_QUOTA_EXCEEDED') return
+    if (error !== null) throw error
+    await db.delete('q/more')
+  }
+}
+
+t.test('every member keeps the quotas, and what is deleted at one makes room at all', async t => {
+  await using cluster = await startCluster({ flags: { quotas: 'prefix:q/=3keys' } })
+  const nodes = cluster.nodes as readonly EmbeddedNode[]
+  for (const key of ['q/0', 'q/1', 'q/2']) await cluster.db.put(key, '', { timeoutMs: 60_000 })
+  for (const node of nodes) await refuses(node)
+  for (let round = 0; round < 9; round++) {
+    await nodes[round % 3]!.db.delete(`q/${round}`)
+    await nodes[(round + 1) % 3]!.db.put(`q/${round + 3}`, '')
+  }
+  t.equal((await cluster.db.range({ prefix: 'q/' })).entries.length, 3)
+  await nodes[0]!.close()
+  await refuses(nodes[1]!)
+  await refuses(await cluster.restart(0))
 })
 
 t.test('answers of any size, calls that are given up, and clients outside', async t => {

@@ -62,6 +62,8 @@ export class AnswerHeads {
   #usesTable = true
   /** The client has made its table smaller: the next block has to say that this side knows. */
   #owesResize = false
+  /** The last refusal: an overloaded server gives the same one to most calls. */
+  #refused: { readonly status: Status; readonly block: Buffer } | null = null
 
   constructor(out: FrameWriter) {
     this.#out = out
@@ -90,14 +92,18 @@ export class AnswerHeads {
   }
 
   /** The end of one that did not; where there was no head, this is it as well. */
-  refusal(stream: number, hasHead: boolean, { code, details, metadata = [] }: Status): void {
-    const fields: Field[] = [
-      ['grpc-status', String(code)],
-      ['grpc-message', percentEncoded(details)],
-      ...metadata,
-    ]
-    const block = Buffer.concat([...(hasHead ? [] : [HEAD.plain]), ...fields.map(literal)])
-    this.#write(stream, FLAG.endStream, block)
+  refusal(stream: number, hasHead: boolean, status: Status): void {
+    if (this.#refused?.status !== status) {
+      const { code, details, metadata = [] } = status
+      const fields: Field[] = [
+        ['grpc-status', String(code)],
+        ['grpc-message', percentEncoded(details)],
+        ...metadata,
+      ]
+      this.#refused = { status, block: Buffer.concat([HEAD.plain, ...fields.map(literal)]) }
+    }
+    const { block } = this.#refused
+    this.#write(stream, FLAG.endStream, hasHead ? block.subarray(HEAD.plain.length) : block)
   }
 
   /** To somebody who does not speak gRPC. */

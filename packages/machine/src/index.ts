@@ -85,7 +85,7 @@ export {
   foundRevisions,
 } from './apply/apply.js'
 export { putAtOnce } from './apply/plainPut.js'
-export { keepingRows, keepRows, prefetch, prefetchPut } from './apply/prefetch.js'
+export { keepingRows, keepRows, notInMemory, prefetch, prefetchPut } from './apply/prefetch.js'
 export {
   applySplit,
   isSplit,
@@ -121,3 +121,4 @@ export {
 } from './replica/snapshot.js'
 export { storedGroups } from './replica/storedGroups.js'
 export { expectWholeHistory } from './replica/wholeHistory.js'
+export { applyAbsorb, applyRefused, applyWiden, leasesToWiden } from './apply/merge.js'

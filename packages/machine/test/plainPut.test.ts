@@ -4,6 +4,8 @@ import {
   leaseId,
   type Op,
   plainPut,
+  stamped,
+  takesRevision,
   type SessionTag,
   type ShardCommand,
   toHex,
@@ -90,7 +92,10 @@ t.test('a put that goes the short way does what the long one does, to the byte',
     for (let step = 0; step < 60; step++) {
       const command = commandOf(random)
       const session = command.kind === 'write' ? tagOf(random, one) : null
-      const data = Buffer.from(encodeShardCommand(command, { authRevision: null, session }))
+      const plain = encodeShardCommand(command, { authRevision: null, session })
+      // In every second run the oracle gives the revisions.
+      const stamp = one.machine.revision + random.pick([1, 2, 200, 2 ** 33])
+      const data = Buffer.from(seed % 2 === 0 && takesRevision(plain) ? stamped(plain, stamp) : plain)
       const isWatched = random.chance(0.5)
       const put = plainPut(data)
       const at = { index: one.machine.applied + 1, term: 1 }

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib'
 import {
   type Checksum,
   decodeReply,
+  commandHeader,
   decodeShardCommand,
   encodeShardCommand,
   groupId,
@@ -84,7 +85,17 @@ export function applyNext(shard: Shard, fetched = false): Outcome {
   const index = shard.machine.applied + 1
   const data = shard.log[index - 1]!
   const ahead = fetched ? fetchAhead(shard, data) : null
-  return toOutcome(drive(shard, applyCommand(shard.machine, shard.overlay, { index, term: 1, data }, ahead)))
+  return toOutcome(
+    drive(
+      shard,
+      applyCommand(
+        shard.machine,
+        shard.overlay,
+        { index, term: 1, data, stamp: commandHeader(data).stamp ?? null },
+        ahead,
+      ),
+    ),
+  )
 }
 
 export function fetchAhead(shard: Shard, data: Uint8Array): Prefetched {

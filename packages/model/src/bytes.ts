@@ -5,7 +5,16 @@ export const EMPTY: Uint8Array = new Uint8Array(0)
 const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
-export const compareBytes = (a: Uint8Array, b: Uint8Array): -1 | 0 | 1 => Buffer.compare(a, b)
+/** Up to here a loop is faster than a call of native code. */
+const SHORT_BYTES = 32
+
+export function compareBytes(a: Uint8Array, b: Uint8Array): -1 | 0 | 1 {
+  const shared = Math.min(a.length, b.length)
+  if (shared > SHORT_BYTES) return Buffer.compare(a, b)
+  for (let at = 0; at < shared; at++) if (a[at] !== b[at]) return a[at]! < b[at]! ? -1 : 1
+  return a.length === b.length ? 0 : a.length < b.length ? -1 : 1
+}
+
 export const equalBytes = (a: Uint8Array, b: Uint8Array): boolean => asBuffer(a).equals(b)
 
 /** The least byte string greater than `bytes`: itself followed by a zero. */

@@ -28,6 +28,7 @@ import {
   type TransactionPrepare,
 } from './transaction.js'
 import { unreachable } from './assert.js'
+import { readMergeCommand, writeMergeCommand, type MergeCommand } from './mergeCommand.js'
 
 /**
  * What a data shard's log can hold. Encoded once, at the edge; raft, log and peer carry the bytes and never
@@ -55,6 +56,7 @@ export type ShardCommand =
   | { readonly kind: 'endDense' }
   /** From here on the keys from `at` on are another shard's, of group `right`; both have this epoch. */
   | { readonly kind: 'split'; readonly at: Uint8Array; readonly right: GroupId; readonly epoch: Epoch }
+  | MergeCommand
   | PrepareCommand
   /** In the log of the primary: what becomes of the transaction, unless that is decided already. */
   | {
@@ -139,6 +141,9 @@ const KINDS = {
   guard: 20,
   reclaim: 21,
   split: 40,
+  freeze: 41,
+  absorb: 42,
+  widenSessions: 43,
   prepare: 50,
   decide: 51,
   end: 52,
@@ -160,6 +165,9 @@ export const COMMAND_KINDS = kindTable(KINDS, {
   guard: 1,
   reclaim: 1,
   split: 1,
+  freeze: 7,
+  absorb: 7,
+  widenSessions: 7,
   prepare: 1,
   decide: 1,
   end: 1,
@@ -226,6 +234,11 @@ export function encodeShardCommand(command: ShardCommand, header: CommandHeader 
     case 'split':
       out.bytes(command.at).varint(command.right).varint(command.epoch)
       break
+    case 'freeze':
+    case 'absorb':
+    case 'widenSessions':
+      writeMergeCommand(out, command)
+      break
     case 'prepare':
       writePrepare(out.varint(command.after).varint(command.endedBelow), command.prepare)
       break
@@ -279,26 +292,36 @@ export function publishedBy(bytes: Uint8Array): Index | null {
   return command.kind === 'publish' ? command.index : null
 }
 
-/** Whether the command splits its shard. Looks at no more than it must. */
-export const splitsShard = (bytes: Uint8Array): boolean => bytes[1] === KINDS.split
+/** Whether the command takes keys from its shard: some by a split, or all by a freeze. Looks at no more than it must. */
+export const splitsShard = (bytes: Uint8Array): boolean =>
+  bytes[1] === KINDS.split || bytes[1] === KINDS.freeze
 
-/** Whether the command may change keys, and so needs a revision. Looks at no more than it must. */
+export const isPrepare = (bytes: Uint8Array): boolean => bytes[1] === KINDS.prepare
+
+/** Whether the command may change or gain keys, and so needs a revision. Looks at no more than it must. */
 export const takesRevision = (bytes: Uint8Array): boolean =>
-  bytes[1] === KINDS.write || bytes[1] === KINDS.leaseRevoke
+  bytes[1] === KINDS.write || bytes[1] === KINDS.leaseRevoke || bytes[1] === KINDS.absorb
 
 /** Whether the command's header says which write of a session it is. */
 export const isOfSession = (bytes: Uint8Array): boolean => ((bytes[2] ?? 0) & FLAG_SESSION) !== 0
 
-/** Whether the command is a put on its own, whose header names no more than a user and a session. `opAt`: where its operation begins. */
+export const isStamped = (bytes: Uint8Array): boolean => ((bytes[2] ?? 0) & FLAG_STAMP) !== 0
+
+/** Whether the command is a put on its own, whose header names no more than a user, a session and a revision. `opAt`: where its operation begins. */
 export const isWriteOfOneKey = (bytes: Uint8Array, opAt: number): boolean =>
   bytes[0] === COMMAND_FORMAT &&
   bytes[1] === KINDS.write &&
-  ((bytes[2] ?? FLAGS) & ~(FLAG_AUTH | FLAG_SESSION)) === 0 &&
+  ((bytes[2] ?? FLAGS) & ~(FLAG_AUTH | FLAG_SESSION | FLAG_STAMP)) === 0 &&
   bytes[opAt] === OPS.put
 
 /** The same command with the revision that the oracle gave it. */
-export const stamped = (bytes: Uint8Array, stamp: Revision): Uint8Array =>
-  withHeader(bytes, { ...commandHeader(bytes), stamp })
+export function stamped(bytes: Uint8Array, stamp: Revision): Uint8Array {
+  if (bytes[2] !== 0) return withHeader(bytes, { ...commandHeader(bytes), stamp })
+  const out = new ByteWriter(bytes.length + STAMP_BYTES_MAX)
+  return out.u8(COMMAND_FORMAT).u8(bytes[1]!).u8(FLAG_STAMP).varint(stamp).raw(bytes.subarray(3)).finish()
+}
+
+const STAMP_BYTES_MAX = 8
 
 /** A prepare as its leader proposes it: the transaction's revision will be above `after`. */
 export function prepareAbove(bytes: Uint8Array, after: Revision): Uint8Array {
@@ -387,6 +410,12 @@ function readBody(kind: number, input: ByteReader): ShardCommand {
         right: groupId(input.varint()),
         epoch: input.varint(),
       }
+    case KINDS.freeze:
+      return readMergeCommand('freeze', input)
+    case KINDS.absorb:
+      return readMergeCommand('absorb', input)
+    case KINDS.widenSessions:
+      return readMergeCommand('widenSessions', input)
     case KINDS.prepare: {
       const after = input.varint()
       return { kind: 'prepare', after, endedBelow: input.varint(), prepare: readPrepare(input) }

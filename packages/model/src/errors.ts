@@ -53,6 +53,7 @@ export type ErrorCode =
   | 'shardNotFound'
   | 'shardBusy'
   | 'splitKeyInvalid'
+  | 'mergeRefused'
   | 'tooManyShards'
   | 'shardChanged'
   | 'leaderFollows'
@@ -89,6 +90,7 @@ export type ErrorCode =
   | 'clusterVersionMissing'
   // load and availability
   | 'noSpace'
+  | 'quotaExceeded'
   | 'diskFull'
   | 'corrupt'
   | 'tooManyRequests'
@@ -109,6 +111,8 @@ export type ErrorCode =
   /** Allowed by users and roles that have changed since: to be decided again, by newer ones. */
   | 'authOutdated'
   | 'quarantined'
+  /** Of a read that may be so old: this member may be further behind, and does not learn whether it is. */
+  | 'tooOld'
   | 'internal'
 
 /**

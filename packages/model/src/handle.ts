@@ -117,6 +117,8 @@ export interface Member {
   readonly peerUrls: readonly string[]
   readonly clientUrls: readonly string[]
   readonly learner: boolean
+  /** Absent: it is in none. */
+  readonly zone?: string
 }
 
 export interface NodeStatus {
@@ -147,13 +149,28 @@ export interface NodeStatus {
   /** May it serve: it has a leader it can reach and its state machine keeps up. Sentences for an operator otherwise. */
   readonly ready: boolean
   readonly problems: readonly string[]
+  /** Why it gives its leaderships away at present: its `disk`, or its `event loop`; null: it need not. */
+  readonly slowness: string | null
+  readonly diskRoom: DiskRoomLeft
   readonly groups: readonly GroupStatus[]
   readonly peers: readonly PeerStatus[]
   readonly counters: Readonly<Record<string, number>>
 }
 
+/**
+ * How full the disk of a node is.
+ *
+ *     enough   everything is written
+ *     low      where the node leads, it refuses writes that need space
+ *     full     it acknowledges no client writes
+ *     behind   nor does it have those that the others have committed, so that linearizable reads wait, too
+ */
+export type DiskRoomLeft = 'enough' | 'low' | 'full' | 'behind'
+
 export interface PeerStatus {
   readonly node: bigint
   readonly connected: boolean
   readonly queuedBytes: number
+  /** What it knows, as it said last. */
+  readonly level: Level
 }

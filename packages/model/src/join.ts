@@ -10,6 +10,8 @@ export interface JoinRequest {
   readonly incarnation: Incarnation
   /** What it knows. */
   readonly level: Level
+  /** Nobody may have added it yet: then the member that is asked shall. */
+  readonly adds?: true
 }
 
 export type JoinAnswer =

@@ -8,6 +8,9 @@
  * | 2     | members say their level, and the meta group's log says which one all may use; messages are passed on      |
  * | 3     | more than one learner at a time                                                                            |
  * | 4     | the home of a session lends it to the shards that it writes to                                             |
+ * | 5     | members say when they are slow, and ask each other about themselves                                        |
+ * | 6     | data on disk may be encrypted; the zones of members                                                       |
+ * | 7     | shards are merged                                                                                         |
  *
  * A message that only one peer reads may be of any level that this peer has said (`Peer.level`). Whatever is kept, or
  * goes on to others, has to wait until all members know it (node/src/members/levels.ts). So every kind has its level beside its
@@ -17,7 +20,7 @@ export type Level = number
 
 export const FIRST_LEVEL: Level = 1
 /** Of this release. */
-export const LEVEL: Level = 4
+export const LEVEL: Level = 7
 /** Of a release that there is not yet; in tests, members that have it stand for one. */
 export const NEXT_LEVEL: Level = LEVEL + 1
 

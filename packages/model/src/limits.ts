@@ -48,8 +48,8 @@ export const LIMITS = {
   sessionBytesMax: 32 * MiB,
   /** Leases of a cluster, each of which every member keeps in memory, its leader twice. */
   leasesMax: 200_000,
-  /** Leases whose expiry is proposed per second. */
-  leaseExpiriesPerSecondMax: 1000,
+  /** Expired leases that are being revoked at a time: clients' writes queue behind them. */
+  leaseExpiriesMax: 256,
 
   /** Users, roles, and permissions of one role; all of them are one record of the meta group. */
   authUsersMax: 10_000,
@@ -95,6 +95,12 @@ export const LIMITS = {
   spansWaitingMax: 16_384,
   /** Requests of clients waiting in one node. */
   pendingRequestsMax: 20_000,
+  /**
+   * A member is overloaded when requests fail, answers take this long, and this many wait. Without it the queue would stay
+   * full, and answers would come after their clients have given up.
+   */
+  overloadDelayMs: 1_000,
+  overloadPendingMin: 512,
   /** Steps of a group's log, by which waiting proposals learn since when they are committed; else they grow while
    * applying waits for the store. */
   stageMarksMax: 1_024,
@@ -212,6 +218,8 @@ export const LIMITS = {
   peerUrlCharactersMax: 512,
   /** Members to whom one says that it passes messages on; those beyond are reached directly or not at all. */
   peersReachedMax: 1_024,
+  /** What members ask each other about themselves, and the answers; larger ones would hold up heartbeats. */
+  tellingCharactersMax: 256 * KiB,
   /** One chunk of a snapshot, and chunks the receiver allows in flight. */
   snapshotChunkBytes: 1 * MiB,
   snapshotCreditChunks: 4,
@@ -232,6 +240,21 @@ export const LIMITS = {
   httpEventBytesMax: 128 * MiB,
   /** Keys and values in one answer of /kv to a transaction, which is one text. */
   httpJsonBytesMax: 64 * MiB,
+
+  /** Instances of a service that are looked at, and services in a list: an answer is one text. */
+  serviceInstancesMax: 1_000,
+  servicesMax: 10_000,
+  /** Bytes of an instance that is registered over HTTP or has a check, and its tags. */
+  serviceBytesMax: 16 * KiB,
+  serviceTagsMax: 32,
+  /** Instances that are checked, and checks under way: each is a connection. */
+  serviceChecksMax: 10_000,
+  serviceChecksAtOnceMax: 64,
+  /** Questions of DNS that are being answered; over UDP those beyond it are dropped, and over TCP they wait unread. */
+  dnsQuestionsMax: 512,
+  dnsConnectionsMax: 128,
+  /** Names whose answers are kept for a second: a client may make up as many as it likes. */
+  dnsNamesKeptMax: 1_000,
 
   /** TLS handshakes under way on a client listener and on a peer listener; beyond it the oldest is given up. */
   handshakesMax: 1_024,

@@ -43,6 +43,23 @@ export interface RangeOp {
   readonly maxCreate: Revision
 }
 
+/** All pairs of a range as they are now, in the order of their keys, where `more` does not say otherwise. */
+export const rangeOp = (range: KeyRange, more: Partial<RangeOp> = {}): RangeOp => ({
+  kind: 'range',
+  range,
+  limit: 0,
+  revision: 0,
+  order: 'none',
+  target: 'key',
+  keysOnly: false,
+  countOnly: false,
+  minMod: 0,
+  maxMod: 0,
+  minCreate: 0,
+  maxCreate: 0,
+  ...more,
+})
+
 export type CompareResult = 'equal' | 'greater' | 'less' | 'notEqual'
 
 /** One guard of a transaction. It must hold for every key of the range that exists (see etcd's rules for none). */

@@ -67,6 +67,11 @@ export type PlainMessage<RaftMessage> =
   | { readonly kind: 'roster'; readonly roster: Roster }
   /** To those who know this kind: what somebody at the sender wants to use, and what its directory is marked with. */
   | { readonly kind: 'level'; readonly wanted: Level; readonly kept: Level }
+  /** The sender should lead nothing for now: its disk or its event loop is slow, or it is short of disk space. */
+  | { readonly kind: 'slow' }
+  /** What the receiver tells of itself, past its node; each is at most `tellingCharactersMax` long. */
+  | { readonly kind: 'question'; readonly id: number; readonly text: string }
+  | { readonly kind: 'answer'; readonly id: number; readonly text: string }
   /** Of the shards that the sender leads, now and then. */
   | { readonly kind: 'loads'; readonly loads: readonly ShardLoad[] }
   /** A client's request, sent on to the leader; `id` is the sender's. */

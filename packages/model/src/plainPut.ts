@@ -1,5 +1,5 @@
 import { ByteReader, MalformedError } from './codec.js'
-import { isOfSession, isWriteOfOneKey, readSessionTag, type SessionTag } from './command.js'
+import { isOfSession, isStamped, isWriteOfOneKey, readSessionTag, type SessionTag } from './command.js'
 
 /**
  * Where key and value lie in the bytes of a command that puts one key and asks for nothing else: no lease, no version
@@ -10,6 +10,8 @@ export interface PlainPut {
   /** As in the command's header. */
   readonly authRevision: number | null
   readonly session: SessionTag | null
+  /** The revision that the oracle gave it; null: none. */
+  readonly stamp: number | null
   readonly keyStart: number
   readonly keyEnd: number
   readonly valueStart: number
@@ -28,7 +30,8 @@ export function plainPut(data: Uint8Array): PlainPut | null {
   const tagAt = hasUser ? behindNumber(data, BODY_AT) : BODY_AT
   const tag = isOfSession(data) ? tagIn(data, tagAt) : null
   if (tag === null && isOfSession(data)) return null
-  const opAt = tag?.end ?? tagAt
+  const stampAt = tag?.end ?? tagAt
+  const opAt = isStamped(data) ? behindStamp(data, stampAt) : stampAt
   if (!isWriteOfOneKey(data, opAt)) return null
   const keyStart = behindNumber(data, opAt + 1)
   const keyEnd = keyStart + numberAt(data, opAt + 1)
@@ -39,7 +42,8 @@ export function plainPut(data: Uint8Array): PlainPut | null {
   const authRevision = hasUser ? numberAt(data, BODY_AT) : null
   // NaN: a number in a form that is not ours, or a longer one.
   if (authRevision !== null && !(authRevision >= 0)) return null
-  return { data, authRevision, session: tag?.session ?? null, keyStart, keyEnd, valueStart, valueEnd }
+  const stamp = opAt === stampAt ? null : stampIn(data, stampAt, opAt)
+  return { data, authRevision, session: tag?.session ?? null, stamp, keyStart, keyEnd, valueStart, valueEnd }
 }
 
 /** Null: there is none, whatever the flags say. */
@@ -66,4 +70,20 @@ function numberAt(data: Buffer, at: number): number {
 function behindNumber(data: Buffer, at: number): number {
   if (data[at]! < 0x80) return at + 1
   return data[at + 1]! < 0x80 ? at + 2 : at + 3
+}
+
+/** Every number of so many bytes is exact. */
+const STAMP_BYTES_MAX = 7
+
+/** NaN: it is longer, or not as short as can be. */
+function behindStamp(data: Buffer, from: number): number {
+  let at = from
+  while (data[at]! >= 0x80 && at - from < STAMP_BYTES_MAX) at++
+  return at - from === STAMP_BYTES_MAX || data[at] === 0 ? NaN : at + 1
+}
+
+function stampIn(data: Buffer, from: number, to: number): number {
+  let stamp = 0
+  for (let at = to - 1; at >= from; at--) stamp = stamp * 0x80 + (data[at]! & 0x7f)
+  return stamp
 }

@@ -1,4 +1,4 @@
-import { compareBytes, EMPTY, equalBytes, prefixEnd, successor } from './bytes.js'
+import { compareBytes, EMPTY, prefixEnd, successor } from './bytes.js'
 
 /** Keys from `start` (inclusive) to `end` (exclusive); `end` null is the end of the keyspace. */
 export interface KeyRange {
@@ -25,12 +25,9 @@ export function requestRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
 /** Whether the range is exactly one key, which is then `range.start`. */
 export function isPoint(range: KeyRange): boolean {
   const { start, end } = range
-  return (
-    end !== null &&
-    end.length === start.length + 1 &&
-    end[start.length] === 0 &&
-    equalBytes(end.subarray(0, start.length), start)
-  )
+  if (end === null || end.length !== start.length + 1 || end[start.length] !== 0) return false
+  for (let at = 0; at < start.length; at++) if (start[at] !== end[at]) return false
+  return true
 }
 
 export const isEmptyRange = (range: KeyRange): boolean =>
@@ -79,6 +76,14 @@ export function addRange(ranges: readonly KeyRange[], range: KeyRange): readonly
   }
   apart.push({ start, end })
   return apart.sort((a, b) => compareBytes(a.start, b.start))
+}
+
+/** What is left of `ranges` from `key` on; null is the end of all keys. */
+export function rangesFrom(ranges: readonly KeyRange[], key: Uint8Array | null): readonly KeyRange[] {
+  if (key === null) return []
+  return ranges
+    .map(range => intersectRanges(range, { start: key, end: null }))
+    .filter(range => !isEmptyRange(range))
 }
 
 const touches = (a: KeyRange, b: KeyRange): boolean =>

@@ -26,6 +26,11 @@ export type RequestBody =
       readonly op: RangeOp | TxnOp
       readonly serializable: boolean
       /**
+       * This node may answer from its own state if that has everything that was confirmed so long ago. Not told to other
+       * nodes: they take it for a read without it.
+       */
+      readonly maxAgeMs?: number
+      /**
        * Only the first pairs of a range in key order: about so many bytes, but one pair at least. `more` says
        * that the range goes on, `count` counts the answer. Transactions have no pages.
        */
@@ -151,6 +156,8 @@ export type OracleAsk = { readonly kind: 'alloc'; readonly count: number } | { r
 export interface ReplyHeader {
   readonly revision: Revision
   readonly term: Term
+  /** Of a read with `maxAgeMs`: how long ago everything that it has seen was the newest. Absent: it still was. */
+  readonly ageMs?: number
 }
 
 /** An encoded Reply (see reply.ts) with the header it must carry. */
@@ -176,6 +183,8 @@ export interface WatchCreate {
   readonly noPut: boolean
   readonly noDelete: boolean
   readonly prevKv: boolean
+  /** Where one revision of the history takes more, the watch is cancelled instead. Absent: it is sent, as to all clients. */
+  readonly revisionBytesMax?: number
   /** 0: the hub picks one. */
   readonly watchId: number
   readonly fragment: boolean
@@ -221,6 +230,8 @@ export interface GroupStatus {
   readonly isLeader: boolean
   readonly learner: boolean
   readonly quarantined: boolean
+  /** Votes or entries may be lost, so only a new member can take its place. */
+  readonly logDamaged?: boolean
   readonly logicalBytes: number
 }
 

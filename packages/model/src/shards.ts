@@ -29,6 +29,7 @@ export interface ShardView {
 export type ShardOperationView =
   | { readonly kind: 'none' }
   | { readonly kind: 'move' }
+  | { readonly kind: 'merge' }
   /** `right` gets the keys from `at` on. */
   | { readonly kind: 'split'; readonly at: Uint8Array; readonly right: GroupId }
 
@@ -50,7 +51,17 @@ export interface ShardPlan {
   readonly replicas: number
   /** The steps are made without being asked for. */
   readonly automatic: boolean
-  readonly steps: readonly (BalanceStep | SplitStep)[]
+  readonly steps: readonly ShardStep[]
+}
+
+export type ShardStep = BalanceStep | SplitStep | MergeStep
+
+/** A shard absorbs the next one: both are small and quiet. */
+export interface MergeStep {
+  readonly kind: 'merge'
+  readonly group: GroupId
+  readonly right: GroupId
+  readonly reason: 'bytesFew'
 }
 
 /** A shard is cut in two: it has too many bytes, or far more requests than the others. */
@@ -84,9 +95,11 @@ export type BalanceReason =
   | 'nodeDraining'
   | 'tooFewReplicas'
   | 'tooManyReplicas'
+  | 'zonesUneven'
   | 'replicasUneven'
   | 'bytesUneven'
   | 'leadersUneven'
+  | 'toBeMerged'
 
 /** One thing to do. A move with both ends replaces a replica; with one, the shard gains or loses one. */
 export type BalanceStep =

@@ -16,6 +16,7 @@ import { createPersisting } from './persisting.js'
 import { NO_KEYS } from './replicas/claims.js'
 import { createDormant, takeDormant } from './replicas/dormant.js'
 import { emptyGroup, failsClosed } from './replicas/groups.js'
+import { createRecentRevision } from './reads/recentRevision.js'
 import { createReplicas } from './replicas/replicaRecords.js'
 import { startWithoutState } from './replicas/withoutState.js'
 import { createBalancing } from './shards/balanceView.js'
@@ -31,7 +32,9 @@ import { runTask } from './store/tasks.js'
 import { createTransactionDuty } from './transactions/state.js'
 import { createAlarmDuty } from './upkeep/alarms.js'
 import { createCompactionDuty } from './upkeep/autoCompaction.js'
+import { createSlowness } from './upkeep/slowness.js'
 import { createHub, createShardHub } from './watch/hub.js'
+import { createPooledAsks } from './revisions/pooledAsks.js'
 
 /** A node as it begins, from what its disk remembered. Nothing has been read from the store yet. */
 export function createNode(options: NodeOptions, initial: NodeInitial): NodeState {
@@ -62,6 +65,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     splits: [],
     early: new Map(),
     operating: new Map(),
+    merging: null,
     unplaced: [],
     overlay: createOverlay(),
     flushing: createFlushing(),
@@ -74,6 +78,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     tasks: new Map(),
     alarms: createAlarmDuty(),
     compactions: createCompactionDuty(),
+    slowness: createSlowness(),
     balancing: createBalancing(),
     loads: createShardLoads(),
     hashes: 0,
@@ -81,8 +86,10 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     authFences: createAuthFences(),
     transactions: createTransactionDuty(initial.identity.incarnation, firstIdOf(initial.identity.boot)),
     streams: new Map(),
+    asks: createPooledAsks(),
     standings: [],
     holds: [],
+    recent: createRecentRevision(),
     nextId: firstIdOf(initial.identity.boot),
     seen: createSeen(),
     lastTurnAt: 0,
@@ -139,7 +146,10 @@ function load(turn: Turn, group: Group, bootstrap: Bootstrap): void {
       groupLoaded(later, group)
       if ((group.machine.shard?.epoch ?? 1) > 1) searchStore(later, bootstrap)
     },
-    failed: later => startWithoutState(later, group),
+    failed: later => {
+      startWithoutState(later, group)
+      if (group.rangeLost) searchStore(later, bootstrap)
+    },
     holdsLayers: false,
   })
 }
@@ -151,6 +161,8 @@ function searchStore(turn: Turn, bootstrap: Bootstrap): void {
   turn.state.dormant.search = 'running'
   runTask(turn, {
     group: META_GROUP,
+    // It reads no group's state, so it goes on when a snapshot replaces one.
+    groups: [],
     view: null,
     step: storedGroups(),
     done: (later, found) => {

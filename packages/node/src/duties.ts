@@ -11,6 +11,7 @@ import { resumeUnlent } from './members/lentSessions.js'
 import { bindCommand, driveMembership } from './members/membershipDuty.js'
 import { tendRoster } from './members/roster.js'
 import { tendWays } from './members/ways.js'
+import { sayZone } from './members/zone.js'
 import { openMissing } from './replicas/missingReplicas.js'
 import { tendReplicas } from './replicas/replicas.js'
 import { driveInstall } from './replicas/snapshotInstall.js'
@@ -25,14 +26,17 @@ import { driveBalance } from './shards/balancing.js'
 import { driveShardOperations } from './shards/shardOperations.js'
 import { mayLead } from './state/checking.js'
 import { leaderNode, leads } from './state/membership.js'
-import type { Group, NodeState, Turn } from './state/state.js'
+import { hurryDuties, type Group, type NodeState, type Turn } from './state/state.js'
 import { noticeUnfilled } from './store/repairs.js'
 import { driveOrphans } from './transactions/orphans.js'
 import { tendAlarms } from './upkeep/alarms.js'
 import { driveAutoCompaction } from './upkeep/autoCompaction.js'
 import { driveChecks } from './upkeep/corruptChecks.js'
+import { isWell, leaveElections, tendSlowness } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
 import { notifyProgress } from './watch/progress.js'
+import { tendAbsorbed } from './replicas/absorbed.js'
+import { driveMerge } from './shards/merging.js'
 
 export interface Duties {
   due: Millis
@@ -45,9 +49,12 @@ export const createDuties = (): Duties => ({ due: 0, share: 0 })
 /** What a node sees to from time to time, without being asked. */
 export function doDuties(turn: Turn): void {
   const { state } = turn
-  if (turn.now < state.duties.due) return
+  const lateMs = turn.now - state.duties.due
+  if (lateMs < 0) return
   state.duties.due = turn.now + state.options.heartbeatMs
   tendWays(turn)
+  tendSlowness(turn, lateMs)
+  leaveElections(turn)
   const removed = isRemoved(state)
   const successor = successorOf(state)
   const share = nextShare(state)
@@ -64,12 +71,17 @@ export function doDuties(turn: Turn): void {
     driveShardCompaction(turn, group)
     driveSwitch(turn, group)
     if (group.oracle !== null && group.oracle.waiting.length > 0) turn.touched.add(group)
+    if (group.applying.lacksRightSince !== null) turn.touched.add(group)
     if (state.draining || !isFitToLead(turn, group)) handOver(turn, group, successor)
     else if (removed) makeWay(turn, group, node => node !== null && !state.roster.removed.includes(node))
+    else if (state.slowness.cause !== null)
+      makeWay(turn, group, node => successor(node) && isWell(state, turn.now, node))
   }
-  if (elections === LIMITS.electionsPerTurnMax) goOnAtOnce(turn)
+  if (elections === LIMITS.electionsPerTurnMax) hurryDuties(turn)
   retryElsewhere(turn)
   tendReplicas(turn)
+  tendAbsorbed(turn)
+  driveMerge(turn)
   driveBalance(turn)
   openMissing(turn)
   retryUnplaced(turn)
@@ -84,6 +96,7 @@ export function doDuties(turn: Turn): void {
   const meta = state.groups.get(META_GROUP)
   if (meta === undefined || meta.raft === null || state.draining) return
   announce(turn, meta)
+  sayZone(turn, meta)
   bindMembers(turn, meta)
   decideClusterVersion(turn, meta)
   driveLevels(turn)
@@ -112,12 +125,20 @@ function nextShare(state: NodeState): ReadonlySet<Group> {
  * each goes alone: whoever got the others might have a reason to give them back.
  */
 function isFitToLead({ state, now }: Turn, group: Group): boolean {
+  if (group.revisions !== null && isCutOffFromOracle(state)) return false
+  if (now - (group.applying.lacksRightSince ?? now) > state.options.electionTimeoutMs) return false
   const isOnly = state.shards.shards.length === 1
   const together = isOnly ? [...state.groups.values()] : [group]
   return together.every(
     ({ quarantined, raft, checking }) =>
       quarantined === null && !(isOnly && raft?.lost === true) && mayLead(checking, state.options, now),
   )
+}
+
+/** With a damaged log of the meta group a node never learns who leads it, and gets no revisions for its shards. */
+function isCutOffFromOracle({ groups }: NodeState): boolean {
+  const meta = groups.get(META_GROUP)
+  return meta?.raft === null && meta.quarantined !== null
 }
 
 /** Whoever leads the only shard has its state; of the others some may wait for it as well. */
@@ -133,11 +154,6 @@ function successorOf({ shards, groups, options }: NodeState): (node: NodeId | nu
  * until they have a successor; giving the leadership to one another they would never get so far.
  */
 const isRemoved = ({ roster, options }: NodeState): boolean => roster.removed.includes(options.self)
-
-function goOnAtOnce(turn: Turn): void {
-  turn.state.duties.due = turn.now
-  turn.out.again = true
-}
 
 /** Tells the cluster this node's name, URLs and version, until the meta group's state says so. */
 function announce(turn: Turn, group: Group): void {

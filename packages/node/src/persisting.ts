@@ -1,4 +1,4 @@
-import type { Level, Millis } from '@kvorum/model'
+import type { Level, LogBase, Millis } from '@kvorum/model'
 import { hasReady, isQuietWrite, type Message, type Persist } from '@kvorum/raft'
 import { routeMessages, stepGroup } from './consensus/consensus.js'
 import { admissionRecorded, peerRecorded } from './members/identity.js'
@@ -10,6 +10,7 @@ import type { Group, NodeState, Turn } from './state/state.js'
 import type { PeerRecord, PersistOrder } from './state/types.js'
 import { essentialPart, roomRanOut } from './store/diskRoom.js'
 import { countAppended } from './store/logBytes.js'
+import { noteWrite } from './upkeep/slowness.js'
 
 interface Written {
   readonly group: Group
@@ -26,12 +27,15 @@ interface Written {
 export interface Persisting {
   out: {
     readonly order: PersistOrder
+    readonly orderedAt: Millis
     readonly groups: readonly Written[]
     /** See DiskRoom. */
     readonly clientBytes: number
   } | null
   /** Groups with something to write while the disk was busy. */
   readonly pending: Set<Group>
+  /** Logs of replicas that have ended, and up to where they can go. */
+  readonly released: Map<Group['id'], LogBase>
   /** Identities to write down with the next order. */
   peers: PeerRecord[]
   admit: boolean
@@ -44,6 +48,7 @@ export interface Persisting {
 export const createPersisting = (): Persisting => ({
   out: null,
   pending: new Set(),
+  released: new Map(),
   peers: [],
   admit: false,
   level: null,
@@ -70,12 +75,15 @@ export function orderPersist(turn: Turn): void {
     groups.push({ group, after, byTurn: acknowledge(turn, group, after) })
   }
   persisting.pending.clear()
+  for (const [group, base] of persisting.released)
+    writes.push({ group, persist: { hardState: null, entries: [], reset: { base, keep: true } } })
+  persisting.released.clear()
   if (writes.length === 0 && persisting.peers.length === 0 && !persisting.admit && persisting.level === null)
     return
   const { peers, admit: admitted, level } = persisting
   const essential = diskRoom.room === 'full' || writes.every(({ persist }) => persist.entries.length === 0)
   const order = { groups: writes, peers, admitted, level, essential }
-  persisting.out = { order, groups, clientBytes }
+  persisting.out = { order, orderedAt: turn.now, groups, clientBytes }
   persisting.peers = []
   persisting.admit = false
   persisting.level = null
@@ -102,11 +110,12 @@ export const isWriteAwaited = ({ persisting: { out, pending } }: NodeState): boo
   out.order.level !== null ||
   out.groups.some(({ group: { raft }, byTurn }) => byTurn.length > 0 || raft === null || !isQuietWrite(raft))
 
-export function persisted(turn: Turn): void {
+export function persisted(turn: Turn, tookMs: Millis): void {
   const { persisting } = turn.state
   const done = persisting.out
   if (done === null) return
   persisting.out = null
+  noteWrite(turn, tookMs)
   turn.state.diskRoom.clientBytes += done.clientBytes
   for (const record of done.order.peers) peerRecorded(turn, record)
   if (done.order.admitted) admissionRecorded(turn)

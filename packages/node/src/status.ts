@@ -5,6 +5,7 @@ import { isUnchecked } from './state/checking.js'
 import { headerTerm } from './state/headers.js'
 import { isLearnerMember, leaderNode, leads, metaLeader, metaOf } from './state/membership.js'
 import type { Group, NodeState } from './state/state.js'
+import { diskRoomLeft } from './store/diskRoom.js'
 import { isUnfilled } from './store/repairs.js'
 import { bytesHeld } from './upkeep/shardQuota.js'
 
@@ -42,12 +43,15 @@ export function statusOf(
     highestLevel: highestLevelOf(state),
     ready: problems.length === 0,
     problems,
+    slowness: state.slowness.cause,
+    diskRoom: diskRoomLeft(state),
     groups,
     // Of the node's own connections: a broken link is to be seen, although messages go round it.
-    peers: [...state.peers.values()].map(({ node, way }) => ({
+    peers: [...state.peers.values()].map(({ node, way, level }) => ({
       node,
       connected: way.direct,
       queuedBytes: queuedBytes(node),
+      level,
     })),
     counters: {
       ...state.counters,
@@ -80,7 +84,7 @@ function keysOf({ shards, groups }: NodeState): Record<string, number> {
 }
 
 /** What etcd has under names of its own; the edge knows which. */
-function operationCounters({ operations, hub }: NodeState): Record<string, number> {
+function operationCounters({ operations, hub, groups }: NodeState): Record<string, number> {
   const { puts, putBytes, deletes, ranges, txns, compactedVersions } = operations
   const streams = [...hub.streams.values()]
   return {
@@ -90,6 +94,7 @@ function operationCounters({ operations, hub }: NodeState): Record<string, numbe
     mvccRanges: ranges,
     mvccTxns: txns,
     mvccCompactedVersions: compactedVersions,
+    leases: [...groups.values()].reduce((sum, { machine }) => sum + (machine.shard?.leases.size ?? 0), 0),
     watchStreams: streams.filter(({ watchers }) => watchers.size > 0).length,
     watchers: streams.reduce((sum, { watchers }) => sum + watchers.size, 0),
     slowWatchers: [
@@ -108,6 +113,7 @@ function problemsOf(state: NodeState): string[] {
   const problems: string[] = []
   if (!state.admission.admitted) problems.push('not yet accepted by a majority of the other members')
   if (state.draining) problems.push('stopping')
+  if (diskRoomLeft(state) === 'behind') problems.push('the disk is full, and has no room for new writes')
   for (const group of state.groups.values()) {
     const { raft, machine, quarantined, id } = group
     if (quarantined !== null) problems.push(`group ${id} is quarantined: ${quarantined}`)
@@ -143,6 +149,7 @@ function statusOfGroup(group: Group): GroupStatus {
     isLeader: leads(group),
     learner: isLearner(group),
     quarantined: group.quarantined !== null,
+    logDamaged: (group.recovered?.corrupt ?? null) !== null,
     logicalBytes: machine.shard?.logicalBytes ?? 0,
   }
 }

@@ -47,9 +47,11 @@ import { quarantine } from './store/quarantine.js'
 import { fetched } from './store/tasks.js'
 import { driveTransactions, nextTransactionDue } from './transactions/coordinate.js'
 import { driveCompaction } from './upkeep/compaction.js'
+import { heardSlow } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
 import { hasNews } from './watch/news.js'
 import { closeStream, consumed, driveWatchers, openStream, receiveWatch } from './watch/watchers.js'
+import { nextPooledAsk, sendPooledAsks } from './revisions/pooledAsks.js'
 
 /**
  * One turn: everything that has arrived since the last one goes in, everything to be done comes out. Nothing
@@ -160,7 +162,7 @@ function take(it: Turn, input: Input): void {
       receiveRefusal(it, input.node, input.reason)
       return
     case 'persisted':
-      persisted(it)
+      persisted(it, input.tookMs)
       return
     case 'persistRefused':
       persistRefused(it)
@@ -239,6 +241,13 @@ function takeParcel(it: Turn, from: NodeId, parcel: Parcel): void {
       return
     case 'level':
       heardLevel(it, from, parcel.wanted, parcel.kept)
+      return
+    case 'slow':
+      heardSlow(it, from)
+      return
+    case 'question':
+    case 'answer':
+      // Whoever runs the node takes them before they come here.
       return
     case 'loads':
       receiveLoads(it, parcel.loads)
@@ -321,7 +330,8 @@ function fireTimers(it: Turn): void {
 function settle(it: Turn): void {
   for (;;) {
     routeOwn(it)
-    if (it.touched.size === 0) return
+    if (it.touched.size === 0) sendPooledAsks(it)
+    if (it.touched.size === 0 && it.routing.length === 0) return
     const groups = [...it.touched]
     it.touched.clear()
     it.state.counters.groupsSettled += groups.length
@@ -345,6 +355,7 @@ function nextWake(it: Turn): number {
     nextTransactionDue(state),
     nextRoomAsk(state),
     nextPersist(state),
+    nextPooledAsk(state.asks),
   )
   if (state.flushing.out === null && state.overlay.activeBytes > 0)
     at = Math.min(at, state.flushing.lastAt + state.options.limits.flushAfterMs)

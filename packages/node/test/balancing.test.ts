@@ -13,6 +13,7 @@ const balance: BalanceOptions = {
   transfersMax: 2,
   holdLeaderMs: 20_000,
   splitBytes: 0,
+  mergeBytes: 0,
   tellLoadsMs: 500,
   busyRequests: 20,
   hotForMs: 2_000,

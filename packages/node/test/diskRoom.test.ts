@@ -6,7 +6,10 @@ import {
   utf8,
   type ClientRequest,
   type ClientResult,
+  type NodeStatus,
 } from '@kvorum/model'
+import { DEFAULT_BALANCE } from '@kvorum/node'
+import { statusOf } from '#src/status.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, put } from './requests.js'
 
@@ -41,6 +44,56 @@ t.test('the disk of the leader is full: another leads, and writes go on', async 
     const last = (node: MiniNode) => [...node.state.groups.values()].map(({ machine }) => machine.applied)
     cluster.until(() => String(last(first)) === String(last(through)))
   }
+})
+
+t.test(
+  'the balancer gives no shard to a member that is short of space, until it has space again',
+  async t => {
+    const starts = ['', 'g', 'n'].map(key => utf8(key))
+    const ranges = starts.map((start, at) => ({ start, end: starts[at + 1] ?? null }))
+    const balance = { ...DEFAULT_BALANCE, steadyAfterMs: 100, everyMs: 50 }
+    for (const disk of ['full', 'low'] as const) {
+      const cluster = new MiniCluster({ ranges, balance, oracle: true })
+      const short = cluster.nodes[2]!
+      const leads = (): boolean => [1, 2, 3].some(group => cluster.leaderOf(group) === short)
+      const transfers = (): number =>
+        cluster.nodes.flatMap(({ notes }) => notes).filter(text => text.startsWith('Transferring')).length
+      const write = (): void => {
+        for (const key of ['a', 'h', 'z']) {
+          t.equal(codeOf(cluster.ask(cluster.nodes[0]!, put(key, 'x'))), 'ok', `${disk}: ${key}`)
+          cluster.run(1_000)
+        }
+      }
+      write()
+      t.ok(leads())
+      short.disk = disk
+      write()
+      const before = transfers()
+      write()
+      t.equal(transfers(), before, 'no transfer is tried: each one blocks the writes of its shard')
+      t.notOk(leads())
+      short.disk = 'roomy'
+      cluster.until(leads)
+    }
+  },
+)
+
+t.test('a follower whose disk is full says that it misses writes, until it has room', async t => {
+  const cluster = new MiniCluster()
+  const first = leader(cluster)
+  const follower = cluster.nodes.find(node => node !== first)!
+  const told = (): NodeStatus => ({ diskBytes: 0, ...statusOf(follower.state, () => 0) })
+  cluster.until(() => told().ready)
+  t.equal(told().diskRoom, 'enough')
+  follower.disk = 'full'
+  for (const key of ['a', 'b', 'c']) {
+    t.equal(codeOf(cluster.ask(first, put(key, 'x'))), 'ok')
+    cluster.run(1_000)
+  }
+  t.match(told(), { diskRoom: 'behind', ready: false, problems: [/the disk is full/] })
+  follower.disk = 'roomy'
+  cluster.until(() => told().ready)
+  t.equal(told().diskRoom, 'enough')
 })
 
 t.test(

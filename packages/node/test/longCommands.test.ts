@@ -9,6 +9,7 @@ import {
 import t from 'tap'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put, reply } from './requests.js'
+import { seen, told, watch } from './watching.js'
 
 const KEYS = 300
 const BOUND = { longCommand: { rows: 100, bytes: 1_000_000 } }
@@ -153,4 +154,15 @@ t.test('writes behind a long command wait for it, and watchers see all of it at 
     node.watched.flatMap(one => (one.kind === 'events' ? one.events.map(({ kv }) => kv.mod) : []))
   cluster.until(() => events().length === KEYS + 1)
   t.same(new Set(events()), new Set([KEYS + 2, KEYS + 3]))
+})
+
+t.test('a watch that wants no large revision is cancelled before it is read as a whole', async t => {
+  const { cluster, node } = prepared()
+  watch(node, 1, { prevKv: true, revisionBytesMax: 100 })
+  watch(node, 2, { prevKv: true, revisionBytesMax: 1e9 })
+  const id = node.request(deleteAll)
+  cluster.until(() => node.results.has(id) && seen(node, 2).length === KEYS)
+  t.strictSame(seen(node, 1), [])
+  t.match(told(node, 1).at(-1), { kind: 'canceled', compactRevision: 0 })
+  t.notOk(told(node, 2).some(({ kind }) => kind === 'canceled'))
 })

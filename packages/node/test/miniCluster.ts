@@ -64,6 +64,8 @@ export interface MiniOptions {
   readonly slowApplyMs?: number
   /** What each node knows, in their order; absent: all of this release. */
   readonly levels?: readonly Level[]
+  /** Where each node stands, in their order; absent: they are in no zone. */
+  readonly zones?: readonly string[]
 }
 
 /**
@@ -232,7 +234,7 @@ export class MiniNode {
     cluster: MiniCluster,
     id: NodeId,
     bootstrap: Bootstrap,
-    { limits = {}, maintenance = {}, longCommand, slowApplyMs, balance, levels }: MiniOptions,
+    { limits = {}, maintenance = {}, longCommand, slowApplyMs, balance, levels, zones }: MiniOptions,
   ) {
     this.cluster = cluster
     this.id = id
@@ -254,6 +256,7 @@ export class MiniNode {
       ...(longCommand === undefined ? {} : { longCommand }),
       ...(slowApplyMs === undefined ? {} : { slowApplyMs }),
       ...(balance === undefined ? {} : { balance }),
+      ...(zones === undefined ? {} : { zone: zones[Number(id) - 1]! }),
       ...(levels === undefined ? {} : { level: levels[Number(id) - 1]! }),
     }
     this.state = this.#created(bootstrap)
@@ -458,7 +461,7 @@ export class MiniNode {
       this.log.set(group, entries)
     }
     this.#send(then, this.diskDelay)
-    this.put({ kind: 'persisted' }, this.diskDelay)
+    this.put({ kind: 'persisted', tookMs: this.diskDelay }, this.diskDelay)
   }
 
   #fetch(need: StoreNeed): StoreAnswer {

@@ -147,7 +147,7 @@ t.test('watches from the past, with what was replaced', async t => {
       cluster.until(() => seen(node, from + 1).length >= expected.length)
       t.strictSame(seen(node, from + 1), expected)
       const events = told(node, from + 1).flatMap(each => (each.kind === 'events' ? each.events : []))
-      t.ok(events.slice(KEYS.length).every(({ prev }) => prev !== null))
+      t.ok(events.every(({ kv, prev }) => (prev?.version ?? 0) === kv.version - 1))
     }
   }
   for (let round = 0; round < 2; round++) load.write()

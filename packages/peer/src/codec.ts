@@ -115,6 +115,11 @@ function parcelToWire(parcel: Parcel): Wire {
       return [kind, ...rosterToWire(parcel.roster)]
     case 'level':
       return [kind, parcel.wanted, parcel.kept]
+    case 'slow':
+      return [kind]
+    case 'question':
+    case 'answer':
+      return [kind, parcel.id, parcel.text]
     case 'loads':
       return [kind, parcel.loads.map(loadToWire)]
     case 'request':
@@ -185,6 +190,12 @@ function parcelFromWire(wire: Wire): Parcel | ReplyPiece {
       return { kind: 'roster', roster: rosterFromWire(wire) }
     case KINDS.level:
       return { kind: 'level', wanted: levelFromWire(wire[1]), kept: levelFromWire(wire[2]) }
+    case KINDS.slow:
+      return { kind: 'slow' }
+    case KINDS.question:
+      return { kind: 'question', id: number(wire[1]), text: toldFromWire(wire[2]) }
+    case KINDS.answer:
+      return { kind: 'answer', id: number(wire[1]), text: toldFromWire(wire[2]) }
     case KINDS.loads:
       return { kind: 'loads', loads: loadsFromWire(wire[1]) }
     case KINDS.request:
@@ -253,6 +264,12 @@ function reachedFromWire(value: unknown): ReachedPeer[] {
     const [node, connection] = list(item)
     return { node: nodeId(unsigned(node)), connection: number(connection) }
   })
+}
+
+function toldFromWire(value: unknown): string {
+  const told = text(value)
+  if (told.length > LIMITS.tellingCharactersMax) throw new MalformedError('a question or answer is too long')
+  return told
 }
 
 const identityToWire = (identity: BootIdentity): Wire => [identity.incarnation, identity.boot, identity.nonce]

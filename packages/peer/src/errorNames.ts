@@ -62,6 +62,7 @@ const CODES: Readonly<Record<ErrorCode, true>> = {
   downgradeUnreadable: true,
   clusterVersionMissing: true,
   noSpace: true,
+  quotaExceeded: true,
   diskFull: true,
   corrupt: true,
   tooManyLeases: true,
@@ -80,6 +81,7 @@ const CODES: Readonly<Record<ErrorCode, true>> = {
   shardNotFound: true,
   shardBusy: true,
   splitKeyInvalid: true,
+  mergeRefused: true,
   tooManyShards: true,
   shardChanged: true,
   leaderFollows: true,
@@ -92,6 +94,7 @@ const CODES: Readonly<Record<ErrorCode, true>> = {
   crossShard: true,
   authOutdated: true,
   quarantined: true,
+  tooOld: true,
   internal: true,
 }
 

@@ -34,6 +34,7 @@ import {
 export const JOIN_MAGIC = Buffer.from('KVJN1')
 export const JOIN_BYTES_MAX = 1024 * 1024
 const LENGTH_BYTES = 4
+const ADDS = 1
 
 const packr = new Packr({ useRecords: false, copyBuffers: true })
 
@@ -63,8 +64,12 @@ export const mayBeJoin = (head: Buffer): boolean => {
   return head.subarray(0, seen).equals(JOIN_MAGIC.subarray(0, seen))
 }
 
-export const encodeJoinRequest = ({ peerUrls, incarnation, level }: JoinRequest): Buffer =>
-  Buffer.concat([JOIN_MAGIC, lengthPrefixed([[...peerUrls], incarnation, ...levelToWire(level)])])
+export const encodeJoinRequest = ({ peerUrls, incarnation, level, adds }: JoinRequest): Buffer =>
+  Buffer.concat([
+    JOIN_MAGIC,
+    // Older members do not look at the last one, and answer that it was not added.
+    lengthPrefixed([[...peerUrls], incarnation, ...(adds === true ? [level, ADDS] : levelToWire(level))]),
+  ])
 
 /** Of a head that begins with the magic; null while more bytes are needed. */
 export function decodeJoinRequest(head: Buffer): JoinRequest | null {
@@ -74,6 +79,7 @@ export function decodeJoinRequest(head: Buffer): JoinRequest | null {
     peerUrls: list(wire[0]).map(text),
     incarnation: incarnation(unsigned(wire[1])),
     level: levelFromWire(wire[2]),
+    ...(wire[3] === ADDS ? { adds: true } : {}),
   }
 }
 

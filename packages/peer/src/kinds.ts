@@ -18,6 +18,9 @@ export const KINDS = {
   relay: 14,
   relayed: 15,
   reaches: 16,
+  slow: 17,
+  question: 18,
+  answer: 19,
 } as const
 export const PARCEL_KINDS = kindTable(KINDS, {
   raft: 1,
@@ -36,4 +39,7 @@ export const PARCEL_KINDS = kindTable(KINDS, {
   relay: 2,
   relayed: 2,
   reaches: 2,
+  slow: 5,
+  question: 5,
+  answer: 5,
 })

@@ -332,6 +332,9 @@ const PLAIN: {
     level,
   }),
   welcome: fc.record({ kind: kind('welcome'), identity, level }),
+  slow: fc.record({ kind: kind('slow') }),
+  question: fc.record({ kind: kind('question'), id: position, text }),
+  answer: fc.record({ kind: kind('answer'), id: position, text }),
   refused: fc.record({
     kind: kind('refused'),
     reason: fc.constantFrom(

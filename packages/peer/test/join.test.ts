@@ -30,6 +30,14 @@ t.test('a node without an id asks for it', async t => {
     }
     t.strictSame(plain(await askToJoin(address, request, 10_000)), plain(answer), answer.kind)
   }
+  for (const level of [1, LEVEL]) {
+    const asking = { ...request, level, adds: true as const }
+    events.joins = asked => {
+      t.strictSame(asked, asking, 'and may ask to be added')
+      return { kind: 'later' }
+    }
+    await askToJoin(address, asking, 10_000)
+  }
   t.strictSame(await askToJoin(await freeAddress(), request, 10_000), { kind: 'later' }, 'nobody listens')
 })
 

@@ -20,11 +20,14 @@ export type { HeldLeader, HoldCommand } from './heldLeaders.js'
 export { mayCountFormer, type FormerReplica } from './former.js'
 export * from './members.js'
 export { changeAlarm, NO_ALARMS, restoredAlarms, type Alarms } from './alarms.js'
+export { MERGES_FROM_LEVEL, wasAbsorbed, whyApart, type Merge } from './merges.js'
 export * from './metaCommand.js'
 export { SECTIONS, type MetaRow } from './metaSections.js'
 export * from './metaState.js'
 export {
   initialPlacement,
+  isBusy,
+  isMerging,
   isMoving,
   NO_PLACEMENT,
   placedShard,
@@ -46,3 +49,4 @@ export {
   type ShardOperation,
   type SplitOperation,
 } from './shardOperations.js'
+export { crowdIn, zoneKey, zoneOf, type MemberZone, type ZoneCommand } from './zones.js'

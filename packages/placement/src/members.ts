@@ -19,6 +19,7 @@ import type { MetaSection } from './metaSections.js'
 import type { MetaState, NodeRecord } from './metaState.js'
 import type { ShardDescriptor } from './shardMap.js'
 import { placeWithout } from './former.js'
+import { zoneOf } from './zones.js'
 
 /**
  * Who is a member, as the meta group's log decides it. A member has a seat: the replica id that is its own in
@@ -111,13 +112,10 @@ export const formerMember = (
 export const isTaken = ({ incarnation }: Seat): boolean => incarnation !== NO_INCARNATION
 
 export const membersIn = (state: MetaState): Member[] =>
-  state.nodes.map(({ id, name, peerUrls, clientUrls, learner }) => ({
-    id,
-    name,
-    peerUrls,
-    clientUrls,
-    learner,
-  }))
+  state.nodes.map(({ id, name, peerUrls, clientUrls, learner }) => {
+    const zone = zoneOf(state, id)
+    return { id, name, peerUrls, clientUrls, learner, ...(zone === '' ? {} : { zone }) }
+  })
 
 export function applyMemberCommand(state: MetaState, command: MemberCommand): Result<Reply> {
   switch (command.kind) {
@@ -197,6 +195,7 @@ function removeMember(state: MetaState, { node, strict }: Of<'removeMember'>): R
   state.nodes = state.nodes.filter(({ id }) => id !== node)
   membership.seats = membership.seats.filter(seat => seat.node !== node)
   placeWithout(state, node)
+  state.zones = state.zones.filter(other => other.node !== node)
   membership.removed = [...membership.removed, { node, replica, peerUrls: record.peerUrls }]
   return done(state, node)
 }

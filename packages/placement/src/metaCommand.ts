@@ -29,6 +29,8 @@ import { applyHoldCommand, type HoldCommand } from './heldLeaders.js'
 import { applyShardCommand, type ShardCommandOfMeta } from './shardOperations.js'
 import { readTexts, writeTexts, type MetaState } from './metaState.js'
 import { applyPlaceCommand, readNodes, writeNodes, type PlaceCommand } from './placing.js'
+import { applyZoneCommand, type ZoneCommand } from './zones.js'
+import { beginMerge, finishMerge, type MergeCommandOfMeta } from './merges.js'
 
 /** What the meta group's log can hold. Format, kind and flags as for a shard's commands. */
 export type MetaCommand =
@@ -48,8 +50,10 @@ export type MetaCommand =
   | { readonly kind: 'auth'; readonly command: AuthCommand }
   | MemberCommand
   | ShardCommandOfMeta
+  | MergeCommandOfMeta
   | PlaceCommand
   | HoldCommand
+  | ZoneCommand
   | ({ readonly kind: 'alarm'; readonly change: 'raise' | 'clear' } & MemberAlarm)
   /** What the oracle may hand out; the first one begins it. Never goes down. */
   | { readonly kind: 'raiseCeiling'; readonly ceiling: Revision }
@@ -73,10 +77,13 @@ const KINDS = {
   splitShard: 40,
   finishSplit: 41,
   abandonSplit: 42,
+  mergeShards: 43,
+  finishMerge: 44,
   placeShard: 48,
   shardPlaced: 49,
   drainNode: 50,
   holdLeader: 51,
+  setZone: 52,
   raiseLevel: 60,
 } as const
 export const META_COMMAND_KINDS = kindTable(KINDS, {
@@ -95,10 +102,13 @@ export const META_COMMAND_KINDS = kindTable(KINDS, {
   splitShard: 1,
   finishSplit: 1,
   abandonSplit: 1,
+  mergeShards: 7,
+  finishMerge: 7,
   placeShard: 1,
   shardPlaced: 1,
   drainNode: 1,
   holdLeader: 1,
+  setZone: 6,
   raiseLevel: 2,
 })
 const levelOfKind = levelFinder(META_COMMAND_KINDS)
@@ -154,6 +164,10 @@ export function encodeMetaCommand(command: MetaCommand, authRevision: number | n
     case 'splitShard':
       out.varint(command.group ?? META_GROUP).bytes(command.at)
       break
+    case 'mergeShards':
+      for (const group of command.groups) out.varint(group)
+      break
+    case 'finishMerge':
     case 'finishSplit':
     case 'abandonSplit':
       out.varint(command.right)
@@ -178,6 +192,9 @@ export function encodeMetaCommand(command: MetaCommand, authRevision: number | n
       break
     case 'holdLeader':
       out.varint(command.group).u64(command.node).bool(command.hold)
+      break
+    case 'setZone':
+      out.u64(command.node).text(command.zone)
       break
     case 'raiseLevel':
       out.varint(command.level)
@@ -270,6 +287,10 @@ function readBody(kind: number, input: ByteReader): MetaCommand {
       return { kind: 'finishSplit', right: groupId(input.varint()) }
     case KINDS.abandonSplit:
       return { kind: 'abandonSplit', right: groupId(input.varint()) }
+    case KINDS.mergeShards:
+      return { kind: 'mergeShards', groups: [groupId(input.varint()), groupId(input.varint())] }
+    case KINDS.finishMerge:
+      return { kind: 'finishMerge', right: groupId(input.varint()) }
     case KINDS.raiseCeiling:
       return { kind: 'raiseCeiling', ceiling: input.varint() }
     case KINDS.compact:
@@ -292,6 +313,8 @@ function readBody(kind: number, input: ByteReader): MetaCommand {
       const group = groupId(input.varint())
       return { kind: 'holdLeader', group, node: nodeId(input.u64()), hold: input.bool() }
     }
+    case KINDS.setZone:
+      return { kind: 'setZone', node: nodeId(input.u64()), zone: input.text() }
     default:
       throw new MalformedError(`meta command kind ${kind} is not known`)
   }
@@ -304,9 +327,11 @@ const OWN_COMMANDS: ReadonlySet<MetaCommand['kind']> = new Set([
   'bindMember',
   'finishSplit',
   'abandonSplit',
+  'finishMerge',
   'raiseCeiling',
   'shardPlaced',
   'raiseLevel',
+  'setZone',
 ])
 
 /** The balancer's moves are a node's own, only they override; and so is the end of what was placed by hand. */
@@ -354,6 +379,8 @@ export function applyMetaCommand(
     case 'compact':
       if (command.revision <= state.compacted)
         return refuse('compacted', { compactRevision: state.compacted })
+      // The two shards of a merge must stay compacted to the same revision.
+      if (state.merge !== null) return refuse('shardBusy')
       state.compacted = command.revision
       return DONE
     case 'auth': {
@@ -366,12 +393,18 @@ export function applyMetaCommand(
     case 'finishSplit':
     case 'abandonSplit':
       return applyShardCommand(state, command)
+    case 'mergeShards':
+      return beginMerge(state, command.groups)
+    case 'finishMerge':
+      return finishMerge(state, command.right)
     case 'placeShard':
     case 'shardPlaced':
     case 'drainNode':
       return applyPlaceCommand(state, command)
     case 'holdLeader':
       return applyHoldCommand(state, command)
+    case 'setZone':
+      return applyZoneCommand(state, command)
     default:
       return applyMemberCommand(state, command)
   }

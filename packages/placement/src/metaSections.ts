@@ -6,6 +6,8 @@ import { OPERATIONS_SECTION } from './shardOperations.js'
 import { HELD_LEADERS_SECTION } from './heldLeaders.js'
 import type { MetaState } from './metaState.js'
 import { PLACEMENT_SECTION } from './placing.js'
+import { ZONES_SECTION } from './zones.js'
+import { MERGE_SECTION } from './merges.js'
 
 /**
  * Parts of the meta group's state beside nodes and shards, each with a number of its own on disk and a format of
@@ -72,6 +74,8 @@ export const SECTIONS: readonly MetaSection[] = [
       input.end()
     },
   },
+  ZONES_SECTION,
+  MERGE_SECTION,
 ]
 
 export function writeSections(out: ByteWriter, state: MetaState): void {

@@ -31,7 +31,9 @@ import type { HeldLeader } from './heldLeaders.js'
 import { readSections, writeSections, type MetaRow } from './metaSections.js'
 import type { ShardOperation } from './shardOperations.js'
 import { initialPlacement, NO_PLACEMENT, type Placement } from './placing.js'
+import type { MemberZone } from './zones.js'
 import { checkShardMap, FIRST_MAP, shardMapProblem, type ShardDescriptor, type ShardMap } from './shardMap.js'
+import type { Merge } from './merges.js'
 
 /** A member of the cluster as the meta group's log knows it. */
 export interface NodeRecord {
@@ -68,6 +70,7 @@ export interface MetaState {
   alarms: Alarms
   /** Begun and not finished, at most one on a shard. */
   operations: readonly ShardOperation[]
+  merge: Merge | null
   /** Of the revision oracle: what it may hand out. Null: revisions are dense, and there is no oracle. */
   ceiling: Revision | null
   /** History before it is gone in every shard, or is about to go, where there are several; 0: none. */
@@ -75,6 +78,8 @@ export interface MetaState {
   placement: Placement
   /** Ascending by group. */
   heldLeaders: readonly HeldLeader[]
+  /** Of members that are in one; ascending by node. */
+  zones: readonly MemberZone[]
 }
 
 const META_FORMAT = 1
@@ -110,10 +115,12 @@ export function createMetaState(
     membership: foundingMembership(sorted, shards, members),
     alarms: NO_ALARMS,
     operations: [],
+    merge: null,
     ceiling: null,
     compacted: 0,
     placement: initialPlacement(shards, replicas),
     heldLeaders: [],
+    zones: [],
   }
 }
 
@@ -171,10 +178,12 @@ export function decodeMetaRow(bytes: Uint8Array): MetaRow {
     membership: { nextReplica: 0, seats: [], removed: [] },
     alarms: NO_ALARMS,
     operations: [],
+    merge: null,
     ceiling: null,
     compacted: 0,
     placement: NO_PLACEMENT,
     heldLeaders: [],
+    zones: [],
   }
   state.membership = foundingMembership(state.nodes, state.shards.shards)
   readSections(input, state)

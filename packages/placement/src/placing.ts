@@ -113,6 +113,15 @@ export function placeRightHalf(state: MetaState, left: GroupId, right: GroupId):
 export const isMoving = (state: MetaState, group: GroupId): boolean =>
   placedShard(state, group)?.settled === false
 
+export const isMerging = ({ merge }: MetaState, group: GroupId): boolean =>
+  merge?.left === group || merge?.right === group
+
+/** It is being moved, split or merged. */
+export const isBusy = (state: MetaState, group: GroupId): boolean =>
+  isMoving(state, group) ||
+  isMerging(state, group) ||
+  state.operations.some(operation => operation.group === group)
+
 /** How many shards' replicas are wanted on the member, those that splits are about to make too. */
 export function shardsOn(state: MetaState, node: NodeId): number {
   const placed = state.placement.shards
@@ -165,6 +174,7 @@ function placeShard(state: MetaState, command: Of<'placeShard'>): Result<Reply> 
   const before = wantedNodes(state, group)
   const moving = placed !== undefined && !placed.settled && !override
   if (moving || state.operations.some(operation => operation.group === group)) return refuse('shardBusy')
+  if (isMerging(state, group)) return refuse('shardBusy')
   if (command.before.join() !== before.join()) return refuse('shardChanged')
   const nodes = ascending(new Set(command.nodes))
   if (nodes.length === 0 || nodes.length > LIMITS.replicasPerShardMax) return refuse('placeInvalid')

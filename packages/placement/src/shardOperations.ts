@@ -16,7 +16,7 @@ import {
 } from '@kvorum/model'
 import type { MetaSection } from './metaSections.js'
 import type { MetaState } from './metaState.js'
-import { isMoving, placeRightHalf, shardsOn, wantedNodes } from './placing.js'
+import { isBusy, placeRightHalf, shardsOn, wantedNodes } from './placing.js'
 import { checkShardMap, shardOf, type ShardDescriptor } from './shardMap.js'
 
 /**
@@ -71,8 +71,7 @@ function beginSplit(state: MetaState, at: Uint8Array, group: GroupId | null): Re
   const { start } = shard.range
   if (at.length === 0 || !rangeContains(shard.range, at) || compareBytes(at, start) === 0)
     return refuse('splitKeyInvalid')
-  if (operationOn(state, shard.group) !== undefined || isMoving(state, shard.group))
-    return refuse('shardBusy')
+  if (isBusy(state, shard.group)) return refuse('shardBusy')
   if (state.operations.length >= LIMITS.shardOperationsMax) return refuse('tooManyRequests')
   if (shards.length + state.operations.length >= LIMITS.shardsMax) return refuse('tooManyShards')
   const isFull = (node: NodeId): boolean => shardsOn(state, node) >= LIMITS.shardsPerNodeMax

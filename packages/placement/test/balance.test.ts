@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { groupId, nodeId, type NodeId } from '@kvorum/model'
 import {
   afterStep,
   canDrain,
@@ -8,44 +7,9 @@ import {
   planBalance,
   type BalanceCluster,
   type BalanceNode,
-  type BalancePolicy,
   type BalanceShard,
-  type BalanceStep,
 } from '@kvorum/placement'
-
-const policy: BalancePolicy = {
-  replicas: 3,
-  deadAfterMs: 300_000,
-  steadyAfterMs: 10_000,
-  shardsPerNodeMax: 100,
-  movesMax: 2,
-  transfersMax: 2,
-}
-const id = (node: number): NodeId => nodeId(BigInt(node))
-const node = (at: number, facts: Partial<BalanceNode> = {}): BalanceNode => ({
-  node: id(at),
-  presentMs: 60_000,
-  missingMs: 0,
-  draining: false,
-  learner: false,
-  full: false,
-  ...facts,
-})
-const missing = (ms: number): Partial<BalanceNode> => ({ presentMs: null, missingMs: ms })
-const shard = (group: number, on: number[], facts: Partial<BalanceShard> = {}): BalanceShard => ({
-  group: groupId(group),
-  replicas: on.map(id),
-  settled: true,
-  leader: on[0] === undefined ? null : id(on[0]),
-  led: true,
-  held: false,
-  bytes: 0,
-  ...facts,
-})
-const moves = (steps: readonly BalanceStep[]): string[] =>
-  steps.map(({ kind, group, from, to, reason }) => `${kind} ${group} ${from ?? '-'}>${to ?? '-'} ${reason}`)
-const plan = (nodes: BalanceNode[], shards: BalanceShard[], facts: Partial<BalancePolicy> = {}): string[] =>
-  moves(planBalance({ nodes, shards }, { ...policy, ...facts }))
+import { converge, id, missing, node, plan, policy, shard, type Drawn } from './balanceCluster.js'
 
 t.test('nothing to do', async t => {
   const three = [node(1), node(2), node(3)]
@@ -61,6 +25,15 @@ t.test('a dead node is replaced after its time, a missing one is waited for', as
   t.same(plan([node(1), node(2), node(4)], [shard(1, [1, 2, 3])]), ['move 1 3>4 nodeGone'])
   t.same(plan(cluster(300_000).slice(0, 3), [shard(1, [1, 2, 3])]), [], 'nowhere to go')
   t.same(plan([node(1), node(4), node(5)], [shard(1, [1, 2, 3])]), ['move 1 2>4 nodeGone'], 'two are gone')
+})
+
+t.test('a shard of two that moves to a lost node goes elsewhere, if it is led', async t => {
+  const nodes = [node(1), node(2, missing(300_000)), node(3)]
+  const moving = (led: boolean | null) => shard(1, [1, 2], { settled: false, led })
+  const two = { replicas: 2 }
+  t.same(plan(nodes, [moving(true)], two), ['move 1 2>3 nodeDead'])
+  t.same(plan(nodes, [moving(false)], two), [])
+  t.same(plan(nodes, [moving(null)], two), [])
 })
 
 t.test('nobody gets anything who is missing, new, leaving, full or a learner', async t => {
@@ -164,16 +137,12 @@ t.test('the first places', async t => {
   t.same(initialPlaces([id(1), id(2)], 1, 3), [[1n, 2n]])
 })
 
-interface Drawn {
-  readonly cluster: BalanceCluster
-  readonly policy: BalancePolicy
-}
-
 const drawnNode = fc.record({
   state: fc.constantFrom('present', 'present', 'present', 'new', 'missing', 'dead'),
   draining: fc.boolean(),
   learner: fc.constantFrom(false, false, false, true),
   full: fc.constantFrom(false, false, false, true),
+  zone: fc.constantFrom('', 'a', 'a', 'b', 'c'),
 })
 const drawn: fc.Arbitrary<Drawn> = fc
   .record({
@@ -194,11 +163,12 @@ const drawn: fc.Arbitrary<Drawn> = fc
   .map(({ nodes, shards, replicas, shardsPerNodeMax, movesMax }) => ({
     policy: { ...policy, replicas, shardsPerNodeMax, movesMax },
     cluster: {
-      nodes: nodes.map(({ state, draining, learner, full }, at) =>
+      nodes: nodes.map(({ state, draining, learner, full, zone }, at) =>
         node(at + 1, {
           draining,
           learner,
           full,
+          zone,
           presentMs: state === 'present' ? 20_000 : state === 'new' ? 5 : null,
           missingMs: state === 'missing' ? 5 : state === 'dead' ? 400_000 : 0,
         }),
@@ -212,23 +182,6 @@ const drawn: fc.Arbitrary<Drawn> = fc
       }),
     },
   }))
-
-/** Makes all steps, as a cluster would that stays as it is; fails when that does not end. */
-function converge(
-  { cluster, policy: by }: Drawn,
-  seen: (before: BalanceCluster, step: BalanceStep) => void,
-): BalanceCluster {
-  let now = cluster
-  for (let rounds = 0; rounds < 2_000; rounds++) {
-    const steps = planBalance(now, by)
-    if (steps.length === 0) return now
-    for (const step of steps) {
-      seen(now, step)
-      now = afterStep(now, step)
-    }
-  }
-  throw new Error('it never ends')
-}
 
 t.test('whatever the cluster: it converges, and never does what it must not', async t => {
   fc.assert(

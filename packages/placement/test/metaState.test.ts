@@ -27,12 +27,14 @@ import {
   decodeMetaState,
   encodeMetaCommand,
   encodeMetaState,
+  membersIn,
   NO_ALARMS,
   rangesBetween,
   type MetaCommand,
   type MetaState,
   type NodeRecord,
 } from '@kvorum/placement'
+import { ZONES_SECTION } from '#src/zones.js'
 
 const position = fc.oneof(fc.constantFrom(0, 127, 128, 2 ** 32), fc.maxSafeNat())
 const id = fc.oneof(fc.constantFrom(0n, 2n ** 63n, 2n ** 64n - 1n), fc.bigInt(0n, 2n ** 64n - 1n)).map(nodeId)
@@ -91,14 +93,17 @@ const state: fc.Arbitrary<MetaState> = fc
     nextGroup: position,
     alarms,
     operations,
+    merge: fc.constant(null),
     ceiling: fc.option(position),
     compacted: position,
     version: position,
     ranges,
     shard: fc.record({ group: position.map(groupId), epoch: position, replicas }),
+    zones: fc.array(fc.record({ node: id, zone: text }), { maxLength: 3 }),
   })
-  .map(({ version, ranges, shard, ...rest }) => ({
+  .map(({ version, ranges, shard, zones, ...rest }) => ({
     ...rest,
+    zones: rest.level < ZONES_SECTION.level ? [] : zones,
     auth: EMPTY_AUTH,
     shards: { version, shards: ranges.map(range => ({ ...shard, range })) },
   }))
@@ -174,6 +179,7 @@ const command: fc.Arbitrary<MetaCommand> = fc.oneof(
   fc.record({ kind: fc.constant('shardPlaced'), group: position.map(groupId), index: position, nodes }),
   fc.record({ kind: fc.constant('drainNode'), node: id, drain: fc.boolean() }),
   fc.record({ kind: fc.constant('holdLeader'), group: position.map(groupId), node: id, hold: fc.boolean() }),
+  fc.record({ kind: fc.constant('setZone'), node: id, zone: text }),
 )
 
 const plain = (value: unknown): string =>
@@ -283,6 +289,7 @@ t.test('bytes of format 1', async t => {
     [{ kind: 'finishSplit', right: groupId(3) }, '01290003'],
     [{ kind: 'abandonSplit', right: groupId(3) }, '012a0003'],
     [{ kind: 'holdLeader', group: groupId(3), node: nodeId(7n), hold: true }, '01330003000000000000000701'],
+    [{ kind: 'setZone', node: nodeId(7n), zone: 'a' }, '01340000000000000000070161'],
   ]
   for (const [command, hex] of commands) {
     t.equal(toHex(encodeMetaCommand(command)), hex, command.kind)
@@ -461,4 +468,30 @@ t.test('alarms: raising and taking back, once each, and what is remembered of th
   t.equal(toHex(bytes), '011e0001000000000000000100')
   bytes[bytes.length - 1] = 9
   t.throws(() => decodeMetaCommand(bytes), MalformedError)
+})
+
+t.test('zones: one for each member, written down only while somebody is in one', async t => {
+  const state = fresh()
+  const before = toHex(encodeMetaState(state))
+  state.level = ZONES_SECTION.level
+  const withLevel = toHex(encodeMetaState(state))
+  const say = (node: bigint, zone: string): string => {
+    t.ok(applyMetaCommand(state, { kind: 'setZone', node: nodeId(node), zone }).ok)
+    return state.zones.map(each => `${each.node}:${each.zone}`).join()
+  }
+  t.equal(say(99n, 'a'), '', 'no member')
+  t.equal(say(n1.id, 'Berlin'), `${n1.id}:Berlin`)
+  t.equal(say(7n, 'a'), `7:a,${n1.id}:Berlin`)
+  t.equal(say(7n, 'b'), `7:b,${n1.id}:Berlin`)
+  t.same(decodeMetaState(encodeMetaState(state), []).zones, state.zones)
+  t.match(membersIn(state), [{ id: 7n, zone: 'b' }, { zone: 'Berlin' }])
+  t.ok(applyMetaCommand(state, { kind: 'removeMember', node: nodeId(7n), strict: false }).ok)
+  t.equal(say(n1.id, ''), '', 'a member that is removed takes its zone with it')
+  t.notOk('zone' in membersIn(state)[0]!)
+  const old = { ...fresh(), zones: [{ node: n1.id, zone: 'a' }] }
+  t.throws(() => encodeMetaState(old), /level 6/, 'nothing that an older release cannot read')
+  const again = fresh()
+  t.equal(toHex(encodeMetaState(again)), before)
+  again.level = ZONES_SECTION.level
+  t.equal(toHex(encodeMetaState(again)), withLevel)
 })

@@ -76,6 +76,7 @@ function nested(out: WireWriter, field: number, write: () => void): void {
 
 function writeHeader(out: WireWriter, prefix: Uint8Array, header: ReplyHeader): void {
   nested(out, 1, () => {
+    writeCount(out, 1000, header.ageMs ?? 0)
     writeCount(out, 4, header.term)
     writeCount(out, 3, header.revision)
     out.raw(prefix)

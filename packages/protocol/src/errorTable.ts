@@ -119,6 +119,7 @@ export const ERRORS: Readonly<
   leaderKeyMissing: recipe('"leader" field must be provided'),
 
   noSpace: etcd('resourceExhausted', 'mvcc: database space exceeded'),
+  quotaExceeded: own('resourceExhausted', 'quota exceeded, so delete keys or raise it in --quotas'),
   diskFull: own(
     'resourceExhausted',
     'the disk of the leader is full: free some space, or delete keys and compact',
@@ -140,6 +141,7 @@ export const ERRORS: Readonly<
   shardNotFound: own('notFound', 'no such shard'),
   shardBusy: own('failedPrecondition', 'an operation on this shard is under way'),
   splitKeyInvalid: own('invalidArgument', 'the key must lie inside the shard, after its first key'),
+  mergeRefused: own('failedPrecondition', 'the shards cannot be merged'),
   tooManyShards: own('resourceExhausted', 'the cluster has the maximum number of shards'),
   shardChanged: own('failedPrecondition', 'the shard has changed in the meantime: check it and try again'),
   leaderFollows: own('failedPrecondition', 'the cluster has only one shard: use move-leader'),
@@ -154,6 +156,7 @@ export const ERRORS: Readonly<
   staleRoute: own('unavailable', 'the shard has moved, try again'),
   authOutdated: own('unavailable', 'users and roles are changing, try again'),
   crossShard: own('unimplemented', 'transaction over several shards'),
+  tooOld: own('unavailable', 'this member cannot tell whether its copy is as new as the read wants it'),
   quarantined: own('unavailable', 'this replica is damaged and being rebuilt, ask another member'),
   internal: own('internal', 'internal error'),
 }

@@ -46,10 +46,10 @@ export const HealthCheckResponseServingStatus = {
 export const PipedMethod = { NO_METHOD: 0, RANGE: 1, PUT: 2, DELETE_RANGE: 3, TXN: 4 } as const
 
 /** kvorum.v1.ShardState; open: other numbers can arrive. */
-export const ShardState = { STEADY: 0, SPLITTING: 1, MOVING: 2 } as const
+export const ShardState = { STEADY: 0, SPLITTING: 1, MOVING: 2, MERGING: 3 } as const
 
 /** kvorum.v1.ShardStepKind; open: other numbers can arrive. */
-export const ShardStepKind = { MOVE: 0, TRANSFER: 1, SPLIT: 2 } as const
+export const ShardStepKind = { MOVE: 0, TRANSFER: 1, SPLIT: 2, MERGE: 3 } as const
 
 /** kvorum.v1.ShardStepReason; open: other numbers can arrive. */
 export const ShardStepReason = {
@@ -64,6 +64,9 @@ export const ShardStepReason = {
   LEADERS_UNEVEN: 8,
   BYTES_MANY: 9,
   REQUESTS_MANY: 10,
+  ZONES_UNEVEN: 11,
+  BYTES_FEW: 12,
+  TO_BE_MERGED: 13,
 } as const
 
 export type AuthEnableRequest = Readonly<Record<never, never>>
@@ -216,6 +219,7 @@ export interface Member {
   readonly peerURLs: readonly string[]
   readonly clientURLs: readonly string[]
   readonly isLearner: boolean
+  readonly zone: string
 }
 
 export interface MemberAddRequest {
@@ -271,6 +275,7 @@ export interface ResponseHeader {
   readonly member_id: bigint
   readonly revision: number
   readonly raft_term: number
+  readonly age_ms: number
 }
 
 export interface RangeRequest {
@@ -287,6 +292,7 @@ export interface RangeRequest {
   readonly max_mod_revision: number
   readonly min_create_revision: number
   readonly max_create_revision: number
+  readonly max_age_ms: number
 }
 
 export interface RangeResponse {
@@ -823,6 +829,39 @@ export interface GroupStatus {
   readonly logical_bytes: number
 }
 
+export interface RevisionTime {
+  readonly revision: number
+  readonly time: number
+}
+
+export interface RevisionAtRequest {
+  readonly time: number
+}
+
+export interface RevisionAtResponse {
+  readonly header: ResponseHeader | null
+  readonly found: RevisionTime | null
+  readonly known_since: number
+}
+
+export interface FetchRequest {
+  readonly since: number
+  readonly file: string
+  readonly offset: number
+}
+
+export interface FetchResponse {
+  readonly header: ResponseHeader | null
+  readonly file: string
+  readonly bytes: number
+  readonly since: number
+  readonly revision: number
+  readonly times: readonly RevisionTime[]
+  readonly whole: boolean
+  readonly offset: number
+  readonly blob: Uint8Array
+}
+
 export interface PipeRequest {
   readonly calls: readonly PipedCall[]
   readonly canceled: readonly number[]
@@ -854,6 +893,22 @@ export interface PipedAnswer {
   readonly code: number
   readonly details: string
   readonly outcome: string
+}
+
+export type ClusterReportRequest = Readonly<Record<never, never>>
+
+export interface ClusterReportResponse {
+  readonly header: ResponseHeader | null
+  readonly json: string
+}
+
+export interface ClusterEventsRequest {
+  readonly limit: number
+}
+
+export interface ClusterEventsResponse {
+  readonly header: ResponseHeader | null
+  readonly json: string
 }
 
 export interface OpenSessionRequest {
@@ -914,6 +969,15 @@ export interface SplitShardResponse {
   readonly right: number
 }
 
+export interface MergeShardsRequest {
+  readonly shard: number
+  readonly other: number
+}
+
+export interface MergeShardsResponse {
+  readonly header: ResponseHeader | null
+}
+
 export interface MoveReplicaRequest {
   readonly shard: number
   readonly from_id: bigint
@@ -949,6 +1013,7 @@ export interface ShardStep {
   readonly to_id: bigint
   readonly reason: number
   readonly split_at: Uint8Array
+  readonly merge_right: number
 }
 
 export interface DrainNodeRequest {
@@ -1108,11 +1173,20 @@ export interface Messages {
   'kvorum.v1.GroupsRequest': GroupsRequest
   'kvorum.v1.GroupsResponse': GroupsResponse
   'kvorum.v1.GroupStatus': GroupStatus
+  'kvorum.v1.RevisionTime': RevisionTime
+  'kvorum.v1.RevisionAtRequest': RevisionAtRequest
+  'kvorum.v1.RevisionAtResponse': RevisionAtResponse
+  'kvorum.v1.FetchRequest': FetchRequest
+  'kvorum.v1.FetchResponse': FetchResponse
   'kvorum.v1.PipeRequest': PipeRequest
   'kvorum.v1.PipedCall': PipedCall
   'kvorum.v1.PipedField': PipedField
   'kvorum.v1.PipeResponse': PipeResponse
   'kvorum.v1.PipedAnswer': PipedAnswer
+  'kvorum.v1.ClusterReportRequest': ClusterReportRequest
+  'kvorum.v1.ClusterReportResponse': ClusterReportResponse
+  'kvorum.v1.ClusterEventsRequest': ClusterEventsRequest
+  'kvorum.v1.ClusterEventsResponse': ClusterEventsResponse
   'kvorum.v1.OpenSessionRequest': OpenSessionRequest
   'kvorum.v1.OpenSessionResponse': OpenSessionResponse
   'kvorum.v1.ListShardsRequest': ListShardsRequest
@@ -1121,6 +1195,8 @@ export interface Messages {
   'kvorum.v1.ShardNode': ShardNode
   'kvorum.v1.SplitShardRequest': SplitShardRequest
   'kvorum.v1.SplitShardResponse': SplitShardResponse
+  'kvorum.v1.MergeShardsRequest': MergeShardsRequest
+  'kvorum.v1.MergeShardsResponse': MergeShardsResponse
   'kvorum.v1.MoveReplicaRequest': MoveReplicaRequest
   'kvorum.v1.MoveReplicaResponse': MoveReplicaResponse
   'kvorum.v1.TransferShardRequest': TransferShardRequest
@@ -1328,7 +1404,20 @@ export interface Rpcs {
     response: 'grpc.reflection.v1alpha.ServerReflectionResponse'
   }
   'kvorum.v1.Admin/Groups': { request: 'kvorum.v1.GroupsRequest'; response: 'kvorum.v1.GroupsResponse' }
+  'kvorum.v1.Past/RevisionAt': {
+    request: 'kvorum.v1.RevisionAtRequest'
+    response: 'kvorum.v1.RevisionAtResponse'
+  }
+  'kvorum.v1.Past/Fetch': { request: 'kvorum.v1.FetchRequest'; response: 'kvorum.v1.FetchResponse' }
   'kvorum.v1.Pipe/Open': { request: 'kvorum.v1.PipeRequest'; response: 'kvorum.v1.PipeResponse' }
+  'kvorum.v1.Report/Cluster': {
+    request: 'kvorum.v1.ClusterReportRequest'
+    response: 'kvorum.v1.ClusterReportResponse'
+  }
+  'kvorum.v1.Report/Events': {
+    request: 'kvorum.v1.ClusterEventsRequest'
+    response: 'kvorum.v1.ClusterEventsResponse'
+  }
   'kvorum.v1.Sessions/Open': {
     request: 'kvorum.v1.OpenSessionRequest'
     response: 'kvorum.v1.OpenSessionResponse'
@@ -1337,6 +1426,10 @@ export interface Rpcs {
   'kvorum.v1.Shard/Split': {
     request: 'kvorum.v1.SplitShardRequest'
     response: 'kvorum.v1.SplitShardResponse'
+  }
+  'kvorum.v1.Shard/Merge': {
+    request: 'kvorum.v1.MergeShardsRequest'
+    response: 'kvorum.v1.MergeShardsResponse'
   }
   'kvorum.v1.Shard/Move': {
     request: 'kvorum.v1.MoveReplicaRequest'

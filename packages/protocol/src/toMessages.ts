@@ -35,6 +35,7 @@ export const toHeader = (identity: Identity, header: ReplyHeader): HeaderMessage
   member_id: identity.member,
   revision: header.revision,
   raft_term: header.term,
+  ...(header.ageMs === undefined ? {} : { age_ms: header.ageMs }),
 })
 
 /** The response message of the RPC whose request was answered with `reply`. */
@@ -211,6 +212,7 @@ export const toMember = (member: Member): Init<pb.Member> => ({
   peerURLs: member.peerUrls,
   clientURLs: member.clientUrls,
   isLearner: member.learner,
+  ...(member.zone === undefined ? {} : { zone: member.zone }),
 })
 
 export const toGroupStatus = (group: GroupStatus): Init<pb.GroupStatus> => ({

@@ -53,8 +53,10 @@ const plain = (request: ClientRequest): Result<Prepared> => ok({ request, op: nu
 function range(message: pb.RangeRequest): Result<Prepared> {
   const op = toRangeOp(message)
   if (!op.ok) return op
+  const { serializable, max_age_ms: maxAgeMs } = message
+  const read = { kind: 'read', op: op.value } as const
   return ok({
-    request: { kind: 'read', op: op.value, serializable: message.serializable },
+    request: maxAgeMs > 0 ? { ...read, serializable: false, maxAgeMs } : { ...read, serializable },
     op: op.value,
   })
 }

@@ -1,11 +1,4 @@
-import type {
-  BalanceReason,
-  BalanceStep,
-  ShardNodeView,
-  ShardOperationView,
-  ShardView,
-  SplitStep,
-} from '@kvorum/model'
+import type { ShardNodeView, ShardOperationView, ShardView, ShardStep } from '@kvorum/model'
 import type { Init } from './codec.js'
 import { ShardState, ShardStepKind, ShardStepReason } from './messages.js'
 import type * as pb from './messages.js'
@@ -16,6 +9,7 @@ const STATES: Readonly<Record<ShardOperationView['kind'], number>> = {
   none: ShardState.STEADY,
   split: ShardState.SPLITTING,
   move: ShardState.MOVING,
+  merge: ShardState.MERGING,
 }
 
 export const toShardDescription = (shard: ShardView): Init<pb.ShardDescription> => ({
@@ -44,24 +38,39 @@ export const toShardNode = (node: ShardNodeView): Init<pb.ShardNode> => ({
   leads: node.leads,
 })
 
-const REASONS: Readonly<Record<BalanceReason | SplitStep['reason'], number>> = {
+const REASONS: Readonly<Record<ShardStep['reason'], number>> = {
   nodeDead: ShardStepReason.NODE_DEAD,
   nodeGone: ShardStepReason.NODE_GONE,
   nodeDraining: ShardStepReason.NODE_DRAINING,
   tooFewReplicas: ShardStepReason.TOO_FEW_REPLICAS,
   tooManyReplicas: ShardStepReason.TOO_MANY_REPLICAS,
+  zonesUneven: ShardStepReason.ZONES_UNEVEN,
   replicasUneven: ShardStepReason.REPLICAS_UNEVEN,
   bytesUneven: ShardStepReason.BYTES_UNEVEN,
   leadersUneven: ShardStepReason.LEADERS_UNEVEN,
+  bytesFew: ShardStepReason.BYTES_FEW,
+  toBeMerged: ShardStepReason.TO_BE_MERGED,
   bytesMany: ShardStepReason.BYTES_MANY,
   requestsMany: ShardStepReason.REQUESTS_MANY,
 }
 
-const KINDS = { move: ShardStepKind.MOVE, transfer: ShardStepKind.TRANSFER, split: ShardStepKind.SPLIT }
+const KINDS = {
+  move: ShardStepKind.MOVE,
+  transfer: ShardStepKind.TRANSFER,
+  split: ShardStepKind.SPLIT,
+  merge: ShardStepKind.MERGE,
+}
 
-export const toShardStep = (step: BalanceStep | SplitStep): Init<pb.ShardStep> => ({
+export const toShardStep = (step: ShardStep): Init<pb.ShardStep> => ({
   kind: KINDS[step.kind],
   shard: step.group,
   reason: REASONS[step.reason],
-  ...(step.kind === 'split' ? { split_at: step.at } : { from_id: step.from ?? 0n, to_id: step.to ?? 0n }),
+  ...detailsOf(step),
 })
+
+function detailsOf(step: ShardStep): Init<pb.ShardStep> {
+  if (step.kind === 'split') return { split_at: step.at }
+  return step.kind === 'merge'
+    ? { merge_right: step.right }
+    : { from_id: step.from ?? 0n, to_id: step.to ?? 0n }
+}

@@ -169,6 +169,14 @@ t.test('which transactions are reads, and which may be stale', async t => {
   t.match(prepared({ success: [fresh], failure: [{ request_put: { key: A } }] }), { kind: 'write' })
 })
 
+t.test('a bounded age is for ranges, and stronger than "may be stale"', async t => {
+  const prepared = (message: Init<pb.RangeRequest>) =>
+    value(request('etcdserverpb.KV/Range', { key: A, ...message })).request
+  t.match(prepared({ serializable: true, max_age_ms: 5 }), { serializable: false, maxAgeMs: 5 })
+  t.notOk('maxAgeMs' in prepared({ max_age_ms: 0 }))
+  t.match(prepared({ serializable: true, max_age_ms: -5 }), { serializable: true })
+})
+
 t.test('the ranges of a request are all it may touch', async t => {
   const op = value(
     txn({

@@ -115,10 +115,12 @@ t.test('our own errors say more, and never pose as etcd', async t => {
     'internal',
     'leaderFollows',
     'malformed',
+    'mergeRefused',
     'nodeDraining',
     'nodeFull',
     'placeInvalid',
     'quarantined',
+    'quotaExceeded',
     'responseTooLarge',
     'sequenceAcknowledged',
     'sessionExists',
@@ -131,6 +133,7 @@ t.test('our own errors say more, and never pose as etcd', async t => {
     'staleRoute',
     'tooManyLeases',
     'tooManyShards',
+    'tooOld',
     'unimplemented',
   ])
   for (const code of own) {
@@ -182,6 +185,7 @@ t.test('every RPC of the schema is in the table, with its types and streams', as
   })
   const streams = RPCS.filter(rpc => rpc.requestStream || rpc.responseStream)
   t.strictSame(streams.map(rpc => `${rpc.method} ${rpc.requestStream ? 'stream' : 'one'}`).sort(), [
+    'Fetch one',
     'LeaseKeepAlive stream',
     'Observe one',
     'Open stream',
@@ -227,6 +231,7 @@ t.test('paths of the gateway', async t => {
       'grpc.health.v1.Health/Watch',
       'grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
       'grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo',
+      'kvorum.v1.Past/Fetch',
       'kvorum.v1.Pipe/Open',
     ],
     'only these have none',

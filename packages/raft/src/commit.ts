@@ -35,6 +35,14 @@ export function advanceCommit(raft: Raft): void {
   followConfig(raft)
 }
 
+/** Paper 5.3: a log that has the entry has everything before it, too. A leader finds out by itself, or steps down. */
+export function onCommitted(
+  raft: Raft,
+  { index, term }: { readonly index: Index; readonly term: number },
+): void {
+  if (raft.role !== 'leader' && index > raft.commit && termAt(raft, index) === term) commitTo(raft, index)
+}
+
 /** Whether an entry is committed as soon as `holder` has everything up to `match`. */
 export function wouldCommit(raft: Raft, holder: ReplicaId, match: Index): boolean {
   const held = (id: ReplicaId): Index => Math.max(heldBy(raft, id), id === holder ? match : 0)

@@ -42,6 +42,7 @@ export function createRaft(options: RaftOptions, initial: RaftInitial): Raft {
     configs,
     mayVote: initial.mayVote,
     lost: stateLost,
+    reluctant: false,
     now,
     random,
     electionTimeout: 0,

@@ -66,6 +66,8 @@ export interface Raft {
   mayVote: boolean
   /** The state machine has no state: it applies nothing and asks its leader for a snapshot. */
   lost: boolean
+  /** It serves badly at present: see setReluctant. */
+  reluctant: boolean
 
   /** The newest time that the owner told. */
   now: Millis

@@ -25,9 +25,16 @@ const LOST_TIMEOUTS = 3
 /** Draws a new timeout, so that two replicas that tied once do not tie again (paper 5.2). */
 export function resetElectionTimer(raft: Raft): void {
   const base = raft.options.electionTimeoutMs
-  const patience = raft.lost ? LOST_TIMEOUTS * base : 0
+  const patience = (raft.lost ? LOST_TIMEOUTS : raft.reluctant ? 1 : 0) * base
   raft.electionTimeout = base + nextBelow(raft.random, base) + patience
   raft.electionDue = raft.now + raft.electionTimeout
+}
+
+/** While it is so, it leaves the others an election timeout to come first. */
+export function setReluctant(raft: Raft, reluctant: boolean): void {
+  if (raft.reluctant === reluctant) return
+  raft.reluctant = reluctant
+  if (raft.role === 'follower') resetElectionTimer(raft)
 }
 
 function enter(raft: Raft, role: Raft['role'], leader: ReplicaId): void {

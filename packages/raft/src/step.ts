@@ -11,6 +11,7 @@ import { becomeFollower } from './roles.js'
 import { onApplied, onInstalled, onPersisted, onPersistRefused, onStateLost } from './storing.js'
 import { onTick } from './timers.js'
 import type { Message, MessageKind, RaftEvent, Role } from './types.js'
+import { onCommitted } from './commit.js'
 
 /** The door of the protocol: one event changes the record; what follows from it waits in the record. */
 export function step(raft: Raft, event: RaftEvent): void {
@@ -41,6 +42,8 @@ function take(raft: Raft, event: RaftEvent): void {
       return onUnreachable(raft, event.to)
     case 'stateLost':
       return onStateLost(raft)
+    case 'committed':
+      return onCommitted(raft, event.entry)
     case 'admitted':
       raft.mayVote = true
       return

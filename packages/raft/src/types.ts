@@ -106,6 +106,8 @@ export type RaftEvent =
   | { readonly kind: 'snapshotSent'; readonly to: ReplicaId; readonly ok: boolean }
   | { readonly kind: 'unreachable'; readonly to: ReplicaId }
   | { readonly kind: 'stateLost' }
+  /** The owner has learnt, not from a leader, that this entry is committed. It counts if the log has it. */
+  | { readonly kind: 'committed'; readonly entry: LogBase }
   /** The other members know this data directory now: it may vote and acknowledge (see RaftInitial.mayVote). */
   | { readonly kind: 'admitted' }
   | { readonly kind: 'campaign'; readonly now: Millis }

@@ -1,6 +1,7 @@
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { build, type BuildOptions, type OutputFile, type Plugin } from 'esbuild'
+import { replaceFile } from './replaceFile.js'
 
 /** What has native code stays outside; it comes with the package that has it. */
 const OUTSIDE = ['classic-level']
@@ -101,7 +102,7 @@ const WORKERS: Readonly<Record<string, string>> = { 'bcryptWorker.js': 'server/d
 
 const workersIn = (files: readonly OutputFile[]): string[] =>
   files.flatMap(({ text }) =>
-    [...text.matchAll(/new URL\("\.\/([\w.]+)", ownUrl\)/g)].map(([, name]) => name!),
+    [...text.matchAll(/new URL\("\.\/([\w.]+\.js)", ownUrl\)/g)].map(([, name]) => name!),
   )
 
 function unknownWorker(name: string): never {
@@ -120,10 +121,4 @@ async function bundleWorker(entry: string, outfile: string): Promise<OutputFile>
     legalComments: 'none',
   })
   return outputFiles[0]!
-}
-
-/** Whoever starts it meanwhile finds the old file or the new one. */
-function replaceFile(path: string, contents: Uint8Array): void {
-  writeFileSync(`${path}.new`, contents)
-  renameSync(`${path}.new`, path)
 }

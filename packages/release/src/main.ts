@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { bundle } from './bundle.js'
+import { bundleConsole } from './console.js'
 import { isOlder } from './freshness.js'
 import { installHere } from './installHere.js'
 import { writeLicences } from './licences.js'
@@ -11,6 +12,7 @@ import { writeTypes, writeTypesBeside } from './types.js'
  * packages/cli/bin.
  *
  *     dist/main.cjs            the command; the server and the client are files of their own, loaded where they are needed
+ *     dist/console.html.gz     the page at /console
  *     dist/openTelemetry.cjs   sends traces; loaded by servers that do
  *     dist/client.d.ts         types of the client, for ES modules; .d.cts for CommonJS
  *     dist/embed.cjs           a node in the program's own process, with its types
@@ -21,7 +23,7 @@ const root = fileURLToPath(new URL('../../../', import.meta.url))
 const out = join(root, 'dist')
 
 if (isOlder(root, join(out, 'main.cjs'))) {
-  const inputs = await bundle(root, out)
+  const inputs = [...(await bundle(root, out)), ...(await bundleConsole(root, out))]
   writeLicences(root, inputs, join(out, 'LICENSES'))
 }
 const types = join(out, 'client.d.ts')

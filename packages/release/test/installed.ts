@@ -116,6 +116,9 @@ export async function useInstalled(t: Test, folder: string): Promise<void> {
   t.equal(await run(folder, kvorum, 'user', 'add', 'ann:secret'), 'User ann created\n')
   const endpoints = [0, 20_000, 30_000].map(offset => `127.0.0.1:${base + offset}`)
 
+  const console = await fetch(`http://${endpoints[0]}/console`)
+  t.match(await console.text(), /<title>kvorum<\/title>/, 'the console is there')
+
   writeFileSync(join(folder, 'plain.mjs'), `import { connect } from 'kvorum'\n${PROGRAM}`)
   t.equal(await run(folder, process.execPath, 'plain.mjs', ...endpoints), 'true hello\n')
   writeFileSync(

@@ -3,6 +3,7 @@ import type { ServerConfig } from './config/config.js'
 import { accepted, type Parsed } from './config/flag.js'
 import { hostPortOf, type ClientPlace, type Endpoint } from './config/urls.js'
 import { checkFoundData } from './dataDirectory.js'
+import { readKeyFile } from './encryption/keyFile.js'
 import { isBegun } from './foundData.js'
 import { SILENT } from './logging.js'
 import type { TlsConfig } from './tls/config.js'
@@ -23,6 +24,10 @@ export async function previewServer(config: ServerConfig): Promise<Parsed<Previe
   for (const side of [config.clientTls, config.peerTls]) {
     const problem = side === null ? null : await certificateProblem(side, config.dataDir)
     if (problem !== null) return { ok: false, reason: problem }
+  }
+  if (config.encryptionKeyFile !== '') {
+    const keys = await readKeyFile(config.encryptionKeyFile)
+    if (!keys.ok) return keys
   }
   const begun = hasDirectory && isBegun(config.dataDir)
   return accepted({
@@ -58,8 +63,9 @@ const placesOf = (places: readonly ClientPlace[]): string =>
     )
     .join(', ')
 
-function clusterOf({ initialClusterState, discovery, initialCluster }: ServerConfig): string {
-  if (initialClusterState === 'existing') return 'joins an existing cluster'
+function clusterOf({ name, initialClusterState, autoJoin, discovery, initialCluster }: ServerConfig): string {
+  const isNamed = discovery !== null || initialCluster.some(member => member.name === name)
+  if (initialClusterState === 'existing' || (autoJoin && !isNamed)) return 'joins an existing cluster'
   if (discovery !== null) return 'new cluster, with the members from discovery'
   const members = initialCluster.map(({ name, peerUrls }) => `${name} at ${peerUrls.join(' and ')}`)
   return `new cluster of ${members.length} ${members.length === 1 ? 'member' : 'members'}: ${members.join(', ')}`

@@ -19,6 +19,10 @@ export type FoundData =
 /** The folder of a node's log and state, and the one in which they are made by a restore. */
 export const STORE = 'store-0'
 export const RESTORING = 'restoring'
+/** How the name of a store begins that its member has given up. */
+export const REPLACED = 'replaced-'
+/** What a member that ran here leaves beside its store. */
+const LEFT_BEHIND = new RegExp(`^(events(-before)?\\.jsonl|revision-times(\\.new)?|${REPLACED}[-\\dT.]+Z)$`)
 /** Made before the store where certificates are to be made. */
 const CERTIFICATES = 'certificates'
 
@@ -58,7 +62,7 @@ export function findData(path: string, named: readonly string[] = []): FoundData
   const known = new Set(named.map(file => resolve(file)))
   const other = firstOther(
     path,
-    entries.filter(({ name }) => name !== CERTIFICATES),
+    entries.filter(({ name }) => name !== CERTIFICATES && !LEFT_BEHIND.test(name)),
     known,
   )
   return other === null ? { kind: 'nothing' } : { kind: 'other', path: other }

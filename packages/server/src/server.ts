@@ -1,27 +1,39 @@
 import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
-import type { KvNode } from '@kvorum/model'
+import { KVORUM_VERSION, type KvNode } from '@kvorum/model'
 import type { InProcessCalls } from '@kvorum/protocol'
 import { openUsers } from './auth/setup.js'
 import type { ServerConfig } from './config/config.js'
-import { hostPortOf, type ClientPlace } from './config/urls.js'
 import { checkFoundData, prepareDataDirectory } from './dataDirectory.js'
-import { closeEdge, createEdge, edgeLimits, type Edge } from './edge/edge.js'
-import { waitForLeader, type FirstLeader } from './edge/firstLeader.js'
+import { serveDns } from './dns/serve.js'
+import { openDoors, type DoorTargets } from './doors.js'
+import { createEdge, edgeLimits, type Edge } from './edge/edge.js'
+import { waitForLeader } from './edge/firstLeader.js'
 import { inProcessCalls } from './edge/inProcess.js'
-import { ClientPort, PORT_DEFAULTS, type PortOptions, type PortTargets } from './edge/port.js'
+import type { ClientPort, PortOptions } from './edge/port.js'
 import { isBegun } from './foundData.js'
 import { findMembers, type DiscoveryParts } from './founding/discovery.js'
 import { agreeOnSelf } from './founding/ownEntry.js'
 import { SYSTEM_NAMES, type Names } from './founding/names.js'
 import type { OpenRegistry } from './founding/registry.js'
 import { createGrpc, type GrpcFront } from './grpc/front.js'
-import { misdirect } from './http/misdirected.js'
-import { createHttp, createMetricsHttp, type HttpFront } from './http/server.js'
+import { createHttp, createMetricsHttp } from './http/server.js'
 import type { Logger } from './logging.js'
-import { createDiskTimes } from './metrics/disk.js'
+import { Questions } from './node/questions.js'
+import { EventLog } from './overview/eventLog.js'
+import { Webhooks } from './overview/webhooks.js'
+import { RevisionTimes } from './past/revisionTimes.js'
+import { ScheduledBackups } from './past/scheduledBackups.js'
+import { registerDamage } from './metrics/damage.js'
+import { createDiskTimes, type DiskTimes } from './metrics/disk.js'
 import { registerFeatures } from './metrics/features.js'
 import { createPeerTallies } from './metrics/peers.js'
+import { watchForDamagedLog } from './replacement/damagedLog.js'
+import { isOutdated, setUnusableAside, startingOver } from './replacement/unusableStore.js'
+import { checkServices } from './services/services.js'
+import { PendingSplits } from './snapshot/pendingSplits.js'
+import { tellOfRecovery } from './snapshot/recoveryRecord.js'
+import { shutDown, type Closing, type Stopping } from './shutDown.js'
 import { setUpTls, type TlsSetup } from './tls/setup.js'
 import { openTracing } from './tracing/tracing.js'
 import { nodeSetup, StartError, type CreateNode, type NodeSetup } from './wiring.js'
@@ -55,10 +67,12 @@ export interface ServerParts {
   /** The server is to be stopped and started again; absent: that is fatal. */
   readonly again?: (reason: string) => void
   readonly port?: Partial<PortOptions>
-  /** How long connections may take to end once the node has stopped. */
+  /** How long clients may take to go before the node stops, and again afterwards. */
   readonly graceMs?: number
   /** Looks up the hosts of peer URLs. */
   readonly names?: Names
+  /** Whether this member checks services when it leads the cluster; absent: it does. */
+  readonly checksServices?: boolean
   /** Asks a discovery service; absent: this program cannot. */
   readonly openRegistry?: OpenRegistry
 }
@@ -67,16 +81,86 @@ const GRACE_MS = 1000
 
 /** Rejects with a StartError where the reason is one an operator can do something about. */
 export async function startServer(given: ServerConfig, parts: ServerParts): Promise<RunningServer> {
-  const { logger, names = SYSTEM_NAMES, openRegistry = null } = parts
+  const told = tellingOf(given, parts)
+  const { events, logger } = told
+  const config = await prepared(given, parts, logger)
+  const secured = await setUpTls(config, logger)
+  if (!secured.ok) throw new StartError(secured.reason)
+  const tls = secured.value
+  const { edge, diskTimes, registry } = await startNode(config, parts, told, tls)
+  const fronts = await createFronts(edge, config, tls)
+  const helpers: Closing[] = helpersOf(edge, config, parts, registry)
+  const ports: ClientPort[] = []
+  const stopping: Stopping = { waitsFor: 'nothing' }
+  const end = async (): Promise<void> => {
+    events.add('info', 'This member is stopping', {})
+    try {
+      await shutDown(edge, { ...fronts, ports, helpers }, parts.graceMs ?? GRACE_MS, stopping)
+    } finally {
+      tls.close()
+      await Promise.all([events.close(), edge.times.close()])
+    }
+  }
+  let stopped: Promise<void> | null = null
+  const stop = (): Promise<void> => (stopped ??= end())
+  try {
+    const addresses = await openDoors(config, fronts, ports, { tls, logger, options: parts.port })
+    helpers.push(...(await serveDns(edge, config, registry)))
+    events.add('info', 'This member has started', { version: KVORUM_VERSION })
+    return {
+      addresses,
+      node: edge.node,
+      calls: inProcessCalls(edge),
+      stop,
+      waitsFor: () => stopping.waitsFor,
+      diskWaitMs: () => diskTimes.longestMs(),
+    }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+/** Whom this server tells what happens to it. */
+interface Telling {
+  readonly events: EventLog
+  readonly logger: Logger
+  readonly fatal: (reason: string) => void
+}
+
+function tellingOf(config: ServerConfig, parts: ServerParts): Telling {
+  const startOver = startingOver(config, parts.again)
+  const events = new EventLog()
+  const fatal = (reason: string): void => {
+    if (startOver !== null && isOutdated(reason)) return startOver()
+    events.add('error', reason, {})
+    events.writeNow()
+    parts.fatal(reason)
+  }
+  return { events, logger: events.over(parts.logger), fatal }
+}
+
+/** What this server is, once its cluster is known and its data directory is fit for it. */
+async function prepared(given: ServerConfig, parts: ServerParts, logger: Logger): Promise<ServerConfig> {
+  const { names = SYSTEM_NAMES, openRegistry = null } = parts
+  if (given.autoReplace) await setUnusableAside(given.dataDir, logger)
   const config = isBegun(given.dataDir) ? given : await agreed(given, { names, openRegistry, logger })
   const directory = prepareDataDirectory(config.dataDir)
   if (!directory.ok) throw new StartError(directory.reason)
   const found = checkFoundData(config)
   if (!found.ok) throw new StartError(found.reason)
   for (const warning of [...config.doubts, ...directory.value, ...found.value]) logger.warn({}, warning)
-  const secured = await setUpTls(config, logger)
-  if (!secured.ok) throw new StartError(secured.reason)
-  const tls = secured.value
+  await tellOfRecovery(config.dataDir, logger)
+  return config
+}
+
+/** The node, and what clients may ask of it. */
+async function startNode(
+  config: ServerConfig,
+  parts: ServerParts,
+  { events, logger, fatal }: Telling,
+  tls: TlsSetup,
+): Promise<{ edge: Edge; diskTimes: DiskTimes; registry: Registry }> {
   const users = await openUsers(config, logger).catch((error: unknown) => {
     tls.close()
     throw error
@@ -85,9 +169,19 @@ export async function startServer(given: ServerConfig, parts: ServerParts): Prom
   const diskTimes = createDiskTimes(registry)
   const peerTallies = createPeerTallies(registry)
   registerFeatures(registry, config)
-  const setup = { ...nodeSetup(config, logger, parts.fatal, tls.peers, diskTimes, parts.again), peerTallies }
+  registerDamage(registry, events)
+  const questions = new Questions()
+  const setup = {
+    ...nodeSetup(config, logger, fatal, tls.peers, diskTimes, parts.again),
+    peerTallies,
+    questions,
+  }
   const tracing = await openTracing(config.tracing, logger)
   const node = await createNode(parts, setup, tls)
+  // Not before: a directory that is refused is left as it is.
+  await events.keepIn(config.dataDir)
+  const times = new RevisionTimes()
+  await times.keepIn(config.dataDir, node)
   const edge = createEdge(
     node,
     edgeLimits(config),
@@ -98,38 +192,34 @@ export async function startServer(given: ServerConfig, parts: ServerParts): Prom
     users,
     registry,
     tracing,
+    { disk: diskTimes, questions, events, times },
   )
+  edge.clusterTimes.start()
+  return { edge, diskTimes, registry }
+}
+
+async function createFronts(
+  edge: Edge,
+  config: ServerConfig,
+  tls: TlsSetup,
+): Promise<DoorTargets & { grpc: GrpcFront }> {
   const http = await createHttp(edge, config)
   const beside = config.listenHttp.length === 0 ? http.accept : null
   const grpc = createGrpc(edge, { ...config, namesUsers: tls.namesUsers }, beside)
-  const firstLeader = waitForLeader(node, config.clusterReadyMs, logger, grpc.accept)
-  const metrics = await createMetricsHttp(edge)
-  const ports: ClientPort[] = []
-  const addresses: AddressInfo[] = []
-  let stopped: Promise<void> | null = null
-  const stopping: Stopping = { waitsFor: 'nothing' }
-  const fronts = { grpc, firstLeader, fronts: [http, metrics], ports }
-  const stop = (): Promise<void> =>
-    (stopped ??= shutDown(edge, fronts, parts.graceMs ?? GRACE_MS, stopping).finally(tls.close))
-  try {
-    for (const { place, targets } of doors(config, { firstLeader, http, metrics })) {
-      const port = new ClientPort(targets, portOptions(config, parts.port), place.secure ? tls.port : null)
-      const [first] = await listen(port, place, logger)
-      if (first !== undefined) addresses.push(first)
-      ports.push(port)
-    }
-  } catch (error) {
-    await stop()
-    throw error
-  }
-  return {
-    addresses,
-    node,
-    calls: inProcessCalls(edge),
-    stop,
-    waitsFor: () => stopping.waitsFor,
-    diskWaitMs: () => diskTimes.longestMs(),
-  }
+  const firstLeader = waitForLeader(edge.node, config.clusterReadyMs, edge.logger, grpc.accept)
+  return { http, grpc, firstLeader, metrics: await createMetricsHttp(edge) }
+}
+
+/** What this server does beside answering calls. */
+function helpersOf(edge: Edge, config: ServerConfig, parts: ServerParts, registry: Registry): Closing[] {
+  const helpers: Closing[] = [new PendingSplits(edge, config.dataDir)]
+  if (config.webhooks.length > 0)
+    helpers.push(new Webhooks(edge.node, edge.overview, config.webhooks, edge.logger))
+  if (config.backups !== null) helpers.push(new ScheduledBackups(edge, config, config.backups, registry))
+  if (parts.checksServices !== false) helpers.push(checkServices(edge, config, registry))
+  const startOver = startingOver(config, parts.again)
+  if (startOver !== null) helpers.push(watchForDamagedLog(edge, startOver))
+  return helpers
 }
 
 async function agreed(given: ServerConfig, parts: DiscoveryParts): Promise<ServerConfig> {
@@ -137,30 +227,6 @@ async function agreed(given: ServerConfig, parts: DiscoveryParts): Promise<Serve
   const config = found.ok ? await agreeOnSelf(found.value, parts.names) : found
   if (!config.ok) throw new StartError(config.reason, true)
   return config.value
-}
-
-const portOptions = (config: ServerConfig, own: Partial<PortOptions> | undefined): PortOptions => ({
-  ...PORT_DEFAULTS,
-  connectionsMax: config.maxConnections,
-  connectionsPerHostMax: config.maxConnectionsPerHost,
-  ...own,
-})
-
-/** What is answered where. */
-function doors(
-  config: ServerConfig,
-  { firstLeader, http, metrics }: { firstLeader: FirstLeader; http: HttpFront; metrics: HttpFront },
-): readonly { readonly place: ClientPlace; readonly targets: PortTargets }[] {
-  const at = (places: readonly ClientPlace[], targets: PortTargets) =>
-    places.map(place => ({ place, targets }))
-  return [
-    ...at(config.listenClient, {
-      grpc: firstLeader.accept,
-      http: config.listenHttp.length === 0 ? http.accept : misdirect,
-    }),
-    ...at(config.listenHttp, { grpc: http.acceptHttp2, http: http.accept }),
-    ...at(config.listenMetrics, { grpc: metrics.acceptHttp2, http: metrics.accept }),
-  ]
 }
 
 /** A node that does not come about leaves no timers behind. */
@@ -171,88 +237,4 @@ async function createNode(parts: ServerParts, setup: NodeSetup, tls: TlsSetup): 
     tls.close()
     throw error
   }
-}
-
-async function listen(port: ClientPort, place: ClientPlace, logger: Logger): Promise<readonly AddressInfo[]> {
-  try {
-    const addresses = await port.listen(place)
-    if (place.kind === 'file') logger.info({ file: place.path }, 'answering clients')
-    for (const { address, port: number } of addresses)
-      logger.info({ address, port: number }, 'answering clients')
-    return addresses
-  } catch (error) {
-    throw new StartError(listenProblem(place, (error as NodeJS.ErrnoException).code))
-  }
-}
-
-function listenProblem(place: ClientPlace, code: string | undefined): string {
-  const what =
-    place.kind === 'file' ? `The socket ${place.path} of clients` : `The client address ${hostPortOf(place)}`
-  switch (code) {
-    case 'EADDRINUSE':
-      return `${what} is already in use.`
-    case 'EADDRNOTAVAIL':
-      return `${what} is not an address of this machine.`
-    case 'EACCES':
-      // The library says the same of a folder that is not there.
-      return place.kind === 'file'
-        ? `${what} cannot be created: its folder does not exist, or this user may not write there.`
-        : `${what} may not be used by this user.`
-    case 'ENOTSOCK':
-      return `${what} cannot be created: a file with this name exists.`
-    default:
-      return `${what} cannot be used (${code ?? 'unknown error'}).`
-  }
-}
-
-interface Fronts {
-  readonly grpc: GrpcFront
-  readonly firstLeader: FirstLeader
-  readonly fronts: readonly HttpFront[]
-  readonly ports: readonly ClientPort[]
-}
-
-interface Stopping {
-  waitsFor: string
-}
-
-/** Stop accepting, let the node finish, tell streams, let connections end, cut the rest. */
-async function shutDown(
-  edge: Edge,
-  { grpc, firstLeader, fronts, ports }: Fronts,
-  graceMs: number,
-  stopping: Stopping,
-): Promise<void> {
-  edge.state.stopping = true
-  stopping.waitsFor = 'the node: requests under way, its log, its state store'
-  for (const port of ports) port.stopListening()
-  firstLeader.close()
-  await edge.node.stop()
-  stopping.waitsFor = 'connections of clients'
-  for (const stream of edge.state.streams) stream.stop()
-  for (const http of fronts) http.drain(graceMs)
-  grpc.drain(graceMs)
-  await emptied(ports, graceMs)
-  for (const port of ports) port.destroy()
-  grpc.close()
-  await Promise.all(fronts.map(http => http.close()))
-  closeEdge(edge)
-  stopping.waitsFor = 'the audit log'
-  await edge.audit?.close()
-  stopping.waitsFor = 'the collector of traces'
-  await edge.tracing?.close()
-}
-
-const LOOK_MS = 10
-
-/** Resolves when no connection is left, or after the grace. */
-function emptied(ports: readonly ClientPort[], graceMs: number): Promise<void> {
-  return new Promise(resolve => {
-    let left = Math.ceil(graceMs / LOOK_MS)
-    const timer = setInterval(() => {
-      if (left-- > 0 && ports.some(port => port.connections > 0)) return
-      clearInterval(timer)
-      resolve()
-    }, LOOK_MS)
-  })
 }

@@ -4,6 +4,7 @@ import { idRuleOf, memberIdOf, type IdRule } from './identity.js'
 import type { ServerConfig } from './config/config.js'
 import type { PeerTls, TransportEvents } from '@kvorum/peer'
 import type { TransportPort } from '@kvorum/node'
+import type { Questions } from './node/questions.js'
 import type { PeerTallies } from './metrics/peers.js'
 import type { Logger } from './logging.js'
 import { UNTIMED, type DiskTimes } from './metrics/disk.js'
@@ -28,6 +29,8 @@ export interface NodeSetup {
   readonly diskTimes: DiskTimes
   /** Carries what members say to each other; absent: connections do, over --listen-peer-urls. */
   readonly transport?: (events: TransportEvents, peers: readonly NodeId[]) => Promise<TransportPort>
+  /** Carries what members ask each other about themselves; absent: this one neither asks nor answers. */
+  readonly questions?: Questions
   /** Counts what happens with other members; absent: nobody wants to know. */
   readonly peerTallies?: PeerTallies
   /** For a condition that this node cannot survive. May be called at any time, and more than once. */

@@ -64,6 +64,24 @@ t.test('replicas of each shard', async t => {
   t.equal(three!.cluster, clusterIdOf(initialCluster, initialClusterToken, initialSplitKeys, 3))
 })
 
+t.test('the zone of a member', async t => {
+  t.match(run([]).config, { zone: '', services: { zone: '' } })
+  t.match(run(['--zone=none']).config.zone, '')
+  t.match(run(['--zone= Rack-7 ']).config, { zone: 'Rack-7', services: { zone: 'Rack-7' } })
+  t.match(run(['--zone=a', '--service-zone=b']).config, { zone: 'a', services: { zone: 'b' } })
+  t.equal(run([], { environment: { KVORUM_ZONE: 'b' } }).config.zone, 'b')
+  t.equal(
+    run([], { environment: { KVORUM_ZONE: '' } }).config.zone,
+    '',
+    'an empty variable is not set, as for every flag',
+  )
+  for (const given of ['', ' ', 'a b', 'a\tb', 'a\u0000', 'x'.repeat(64)])
+    t.equal(
+      refusal([`--zone=${given}`]),
+      `--zone must be 1 to 63 letters, digits, dots, colons, hyphens and underscores, not ${JSON.stringify(given.trim())}.`,
+    )
+})
+
 t.test('when a missing member is taken for dead', async t => {
   t.equal(run([]).config.deadNodeAfterMs, 300_000)
   t.equal(run(['--dead-node-after=1m30s']).config.deadNodeAfterMs, 90_000)
@@ -190,6 +208,7 @@ t.test('limits, and other doors', async t => {
       '--grpc-keepalive-timeout=1s',
       '--host-whitelist=a,b',
       '--cors=',
+      '--console=Read-Write',
       '--listen-metrics-urls=http://127.0.0.1:9',
       '--listen-client-http-urls=http://127.0.0.1:8',
       '--experimental-snapshot-catchup-entries=7',
@@ -207,6 +226,7 @@ t.test('limits, and other doors', async t => {
       keepaliveTimeoutMs: 1000,
       hostWhitelist: ['a', 'b'],
       corsOrigins: ['*'],
+      console: 'read-write',
       listenMetrics: [{ port: 9 }],
       listenHttp: [{ port: 8 }],
       catchUpEntries: 7,
@@ -214,17 +234,18 @@ t.test('limits, and other doors', async t => {
   )
   t.match(refusal(['--listen-metrics-urls=https://127.0.0.1:9']), /which needs --cert-file/)
   t.match(refusal(['--listen-client-http-urls=x']), /^--listen-client-http-urls: "x" must be scheme/)
+  t.match(refusal(['--console=on']), /^--console must be one of off, read-only, read-write, not "on"/)
   t.match(refusal(['--max-watchers-per-stream=0']), /must be a whole number from 1/)
 })
 
 t.test('environment: under flags, our names over etcd names, unknown ones are told', async t => {
-  const environment = { ETCD_NAME: 'e', KVORUM_NAME: 'k', ETCD_LOG_LEVEL: 'warn', ETCD_QUOTA: '1', PATH: '/' }
+  const environment = { ETCD_NAME: 'e', KVORUM_NAME: 'k', ETCD_LOG_LEVEL: 'warn', ETCD_SPACE: '1', PATH: '/' }
   const outcome = run([], { environment })
   t.equal(outcome.config.name, 'k')
   t.equal(outcome.config.logLevel, 'warn')
   t.strictSame(outcome.warnings, [
     'ETCD_NAME is ignored because KVORUM_NAME is set.',
-    'The environment variable ETCD_QUOTA is unknown and has no effect.',
+    'The environment variable ETCD_SPACE is unknown and has no effect.',
   ])
   const flagged = run(['--log-level=error'], { environment: { ETCD_LOG_LEVEL: 'warn' } })
   t.equal(flagged.config.logLevel, 'error')

@@ -1,11 +1,12 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { decodeReply, encodeShardCommand, NO_LEASE, pointRange, utf8, type KvNode } from '@kvorum/model'
+import type { KvNode } from '@kvorum/model'
 import { createClusterNode, nodeSetup, type Logger } from '@kvorum/server'
 import { UNTIMED } from '#src/metrics/disk.js'
 import { freePort } from './freePort.js'
 import { configOf, until } from './harness.js'
+import { countKeys, putKey } from './memberCalls.js'
 
 /** What a start makes of files that were damaged, with the real log and the real state store. */
 
@@ -31,26 +32,6 @@ function damageValue(file: string, text: string): void {
 async function stored(node: KvNode): Promise<void> {
   const held = await node.holdState()
   held?.close()
-}
-
-async function put(node: KvNode, key: string): Promise<void> {
-  const value = Buffer.alloc(VALUE_BYTES, key)
-  const op = { kind: 'put', key: utf8(key), value, lease: NO_LEASE } as const
-  const rest = { prevKv: false, ignoreValue: false, ignoreLease: false }
-  const command = encodeShardCommand({ kind: 'write', op: { ...op, ...rest } })
-  const result = await node.request({ kind: 'write', ranges: [pointRange(utf8(key))], command })
-  if (!result.ok) throw new Error(result.error.code)
-}
-
-async function keysOf(node: KvNode): Promise<number | string> {
-  const bounds = { revision: 0, minMod: 0, maxMod: 0, minCreate: 0, maxCreate: 0, limit: 0 }
-  const range = { start: new Uint8Array(0), end: null }
-  const how = { order: 'none', target: 'key', keysOnly: false, countOnly: false } as const
-  const read = { kind: 'read', serializable: false, op: { kind: 'range', range, ...bounds, ...how } } as const
-  const result = await node.request(read)
-  if (!result.ok) return result.error.code
-  const reply = decodeReply(result.value.body)
-  return reply.kind === 'op' && reply.op.kind === 'range' ? reply.op.kvs.length : reply.kind
 }
 
 t.test(
@@ -84,13 +65,13 @@ t.test(
         .map(name => join(store, 'state', name))
 
     let node = await start()
-    for (let i = 0; i < KEYS; i++) await put(node, `key ${i}`)
+    for (let i = 0; i < KEYS; i++) await putKey(node, `key ${i}`, Buffer.alloc(VALUE_BYTES, `key ${i}`))
     await node.stop()
 
     for (const file of stateFiles(/^MANIFEST/)) damage(file, 0, Infinity, 1)
     writeFileSync(stateFiles(/^CURRENT$/)[0]!, 'MANIFEST-999999\n')
     node = await start()
-    t.equal(await keysOf(node), KEYS, 'the log has all of it')
+    t.equal(await countKeys(node), KEYS, 'the log has all of it')
     t.ok(said.some(text => /The state store is damaged\. A new one is built/.test(text)))
     await until(() => !readdirSync(store).includes('state-damaged'), 'the damaged one to be removed')
     await node.stop()
@@ -101,12 +82,12 @@ t.test(
     t.ok(tables.length > 0)
     for (const file of tables) damage(file, 40, Infinity, 97)
     node = await start()
-    await keysOf(node)
+    await countKeys(node)
     await node.stop()
     t.ok(again || said.some(text => /is damaged/.test(text)), 'it is found')
     if (again) {
       node = await start()
-      t.equal(await keysOf(node), KEYS, 'the next start begins it anew')
+      t.equal(await countKeys(node), KEYS, 'the next start begins it anew')
       await node.stop()
     }
 
@@ -115,7 +96,7 @@ t.test(
     await node.stop()
     damageValue(join(store, 'log', '0000000000000001.wal'), 'key 9key 9key 9')
     node = await start()
-    t.equal(await keysOf(node), KEYS)
+    t.equal(await countKeys(node), KEYS)
     t.ok(said.some(text => /already applied, so nothing is lost/.test(text)))
     await node.stop()
   },

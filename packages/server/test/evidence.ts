@@ -177,6 +177,7 @@ export const HTTP: Evidence = {
   'GET /version': ['server/test/gateway.test.ts version and health'],
   'GET /health': ['server/test/gateway.test.ts version and health'],
   'GET /livez, GET /readyz': ['server/test/gateway.test.ts version and health'],
+  'GET /readyz/leader': ['server/test/gateway.test.ts one path tells balancers who leads'],
   'GET /metrics': ['server/test/gateway.test.ts metrics', 'cli/test/process/monitoring.test.ts'],
   '/v2/...': ['server/test/gateway.test.ts methods, paths, CORS'],
   '/debug/...': ['server/test/gateway.test.ts methods, paths, CORS'],

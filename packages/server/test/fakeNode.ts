@@ -321,6 +321,8 @@ export class FakeNode implements KvNode {
       clusterVersion: toldVersion(this.meta),
       agreedVersion: this.meta.clusterVersion,
       ready: this.leader !== 0n,
+      slowness: null,
+      diskRoom: 'enough',
       problems: this.leader === 0n ? ['no leader is known'] : [],
       groups: [shardStatus(this.log)],
       peers: [],

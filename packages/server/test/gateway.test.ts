@@ -1,7 +1,10 @@
 import { once } from 'node:events'
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
 import { LIMITS } from '@kvorum/model'
+import { SILENT } from '@kvorum/server'
 import t from 'tap'
+import { OTHER_MEMBER } from './fakeNode.js'
 import { dial, running, until, type Running } from './harness.js'
 
 const b64 = (text: string): string => Buffer.from(text).toString('base64')
@@ -332,6 +335,49 @@ t.test('version and health', async t => {
   t.equal((await fetch(`${server.url}/readyz`, { method: 'HEAD' })).status, 200)
 })
 
+t.test('health checks that get no answer cost one read, and are logged', async t => {
+  const logged: string[] = []
+  const logger = { ...SILENT, warn: (_facts: object, text: string) => void logged.push(text) }
+  await using server = await running(['--warning-unary-request-duration=1ms'], { logger })
+  let go = (): void => {}
+  server.node.held = new Promise(resolve => (go = resolve))
+  const checks = Array.from({ length: 50 }, () => get(server, '/readyz/linearizable_read'))
+  await until(() => server.node.seen.length > 0, 'the first check')
+  await delay(2)
+  t.equal((await get(server, '/readyz/leader')).status, 200, 'others are answered')
+  t.equal(server.node.seen.length, 1)
+  server.node.refusal = 'timeout'
+  go()
+  t.ok((await Promise.all(checks)).every(({ status }) => status === 503))
+  t.equal(logged[0], 'the read of a health check took too long')
+  server.node.held = null
+  server.node.refusal = null
+  t.equal((await get(server, '/readyz')).status, 200, 'the next one reads again')
+})
+
+t.test('one path tells balancers who leads', async t => {
+  await using server = await running()
+  const { node } = server
+  const path = '/readyz/leader'
+  t.match(await get(server, path), { status: 200, text: 'ok\n' })
+  t.notMatch((await get(server, '/readyz?verbose')).text, /leader/, 'members that do not lead are ready, too')
+  node.members = () => [{ id: OTHER_MEMBER, name: 'two', learner: false, peerUrls: [], clientUrls: [] }]
+  node.leader = OTHER_MEMBER
+  t.match(await get(server, path), {
+    status: 503,
+    text: '[-]leader failed: two leads\nreadyz/leader check failed\n',
+  })
+  node.members = () => []
+  t.match((await get(server, path)).text, /leader failed: b0b leads/, 'its name is not known yet')
+  node.leader = 0n
+  t.match(await get(server, path), { status: 503, text: /leader failed: no leader is known/ })
+  t.equal(
+    node.seen.filter(({ request }) => request.kind === 'read').length,
+    2,
+    'only /readyz has read anything',
+  )
+})
+
 t.test('metrics', async t => {
   await using server = await running()
   server.node.counters = { turns: 5, turnCpuSecondsMax: 0.02, turnCpuSeconds: 1.5, leaderChanges: 3 }
@@ -392,13 +438,13 @@ t.test('requests sent without waiting for answers count towards --max-concurrent
   let release = (): void => {}
   server.node.held = new Promise(resolve => (release = resolve))
   const wire = await dial(server.port)
-  wire.socket.write('GET /livez HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(3))
+  wire.socket.write('HEAD /kv/?prefix HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(3))
   await until(() => server.node.seen.length === 2, 'the first two')
   release()
   const statuses = () => wire.heard().match(/HTTP\/1.1 \d+/g) ?? []
   await until(() => statuses().length === 3, 'three answers')
   t.strictSame(statuses(), ['HTTP/1.1 200', 'HTTP/1.1 200', 'HTTP/1.1 429'])
-  wire.socket.write('GET /livez HTTP/1.1\r\nHost: x\r\n\r\n')
+  wire.socket.write('HEAD /kv/?prefix HTTP/1.1\r\nHost: x\r\n\r\n')
   await until(() => statuses().length === 4, 'the next one')
   t.equal(statuses()[3], 'HTTP/1.1 200')
   wire.socket.destroy()

@@ -53,6 +53,8 @@ export async function running(argv: string[] = [], parts: Partial<ServerParts> =
       throw new Error(reason)
     },
     graceMs: 50,
+    // Tests look at all that a node in memory is asked.
+    checksServices: parts.createNode !== undefined,
     ...parts,
   })
   const { port } = server.addresses[0]!

@@ -34,6 +34,15 @@ t.test('a value: written, read, deleted', async t => {
   t.match(await ask(server, 'GET', `/greeting?rev=${revision}`), { status: 200, text: 'hello' })
 })
 
+t.test('what may be so old, as people write it', async t => {
+  await using server = await withHistory()
+  await ask(server, 'PUT', '/old/a', '1')
+  for (const age of ['500ms', '2s', '2', '0.5', '1h', '1.5S', ' 5s ', '0'])
+    t.match(await ask(server, 'GET', `/old/a?maxAge=${age}`), { status: 200, text: '1' }, age)
+  const list = await ask(server, 'GET', '/old/?prefix&limit=1&maxAge=5s')
+  t.match(list.body, { entries: [{ key: 'old/a', value: '1' }] })
+})
+
 t.test('conditions are revisions, and hold at the moment of the change', async t => {
   await using server = await withHistory()
   const create = { 'if-none-match': '*' }
@@ -149,6 +158,10 @@ t.test('what is not understood is refused, and says why', async t => {
     ['GET', '/a?prefix&limit=0', /\?limit has to be a whole number from 1 to 1000/],
     ['GET', '/a?prefix&limit=1001', /\?limit/],
     ['GET', '/a?prefix&cursor=x', /\?cursor/],
+    ['GET', '/a?maxAge=soon', /\?maxAge has to be a time such as 500ms or 2s/],
+    ['GET', '/a?maxAge=-1s', /\?maxAge/],
+    ['GET', '/a?maxAge=', /\?maxAge/],
+    ['GET', '/a?wait&maxAge=1s', /\?maxAge is for what is there/],
     ['GET', '/a?after=1', /\?after is for \?wait and \?watch/],
     ['GET', '/a?wait=601', /\?wait has to be a whole number from 1 to 600/],
     ['GET', '/a?wait=soon', /\?wait/],

@@ -15,6 +15,9 @@ const SERVED: readonly RpcName[] = [
   'grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
   'grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo',
   'kvorum.v1.Admin/Groups',
+  // For backups, as with a snapshot.
+  'kvorum.v1.Past/RevisionAt',
+  'kvorum.v1.Past/Fetch',
   // It refuses the calls in it.
   'kvorum.v1.Pipe/Open',
 ]
@@ -57,6 +60,13 @@ t.test('it serves reads that may be stale, and says how it is', t =>
     const range = (serializable: boolean) => caller.call('etcdserverpb.KV/Range', { key, serializable })
     await fails(t, range(false), FAILED_PRECONDITION, REFUSED)
     t.equal((await range(true)).kvs.length, 0)
+    t.equal((await caller.call('etcdserverpb.KV/Range', { key, max_age_ms: 500 })).kvs.length, 0)
+    await fails(
+      t,
+      caller.call('etcdserverpb.KV/Range', { key, max_age_ms: -1 }),
+      FAILED_PRECONDITION,
+      REFUSED,
+    )
     t.equal((await caller.call('etcdserverpb.Maintenance/Status', {})).isLearner, true)
     t.ok(await caller.call('grpc.health.v1.Health/Check', { service: '' }))
     t.ok(await caller.call('kvorum.v1.Admin/Groups', {}))

@@ -272,14 +272,14 @@ t.test('users, sessions, the audit log and traces see each call', async t => {
   )
 })
 
-t.test('a server that stops refuses calls, and lets the client end the stream', async t => {
+t.test('a server that stops answers calls until the client has ended the stream', async t => {
   const server = await running([], { graceMs: 5_000 })
   const caller = new Caller(server)
   const pipe = await opened(caller)
   const stopped = server.server.stop()
   await until(() => pipe.got.some(({ closing }) => closing), 'the server says that it is going')
   pipe.send({ calls: [{ number: 1, method: PUT, request: put('v') }] })
-  t.match(await answerTo(pipe, 1), { code: 14, details: 'etcdserver: server stopped', outcome: 'notApplied' })
+  t.match(await answerTo(pipe, 1), { code: 0 })
   pipe.call.end()
   await until(() => pipe.ended() !== null, 'the end')
   t.match(pipe.ended(), { code: 0 })

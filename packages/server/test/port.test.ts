@@ -154,6 +154,27 @@ t.test('stop: no new connections, open ones end, and stopping twice is one stop'
   await t.rejects(fetch(`${server.url}/version`))
 })
 
+t.test('stop: what clients send before they have gone is answered, and they are told to go', async t => {
+  await using server = await running([], { graceMs: 20_000 })
+  const paths = ['/kv/a', '/readyz', '/readyz/leader']
+  const wires = await Promise.all(paths.map(() => dial(server.port)))
+  for (const [at, { socket, heard }] of wires.entries()) {
+    // The start of a second request, so that none of them is between two.
+    socket.write(`GET /version HTTP/1.1\r\nHost: x\r\n\r\nGET ${paths[at]}`)
+    await until(() => heard().includes('"kvorum"'), 'the first answer')
+  }
+  const stopping = server.server.stop()
+  for (const { socket } of wires) socket.write(' HTTP/1.1\r\nHost: x\r\n\r\n')
+  await until(() => wires.every(({ closed }) => closed()), 'the end of the connections')
+  const [key, ready, leader] = wires.map(({ heard }) => heard().slice(heard().indexOf('"kvorum"')))
+  t.match(key, /HTTP\/1\.1 404 /, 'there is no such key')
+  t.match(key, /connection: close/i)
+  t.match(ready, /HTTP\/1\.1 503 [^]*caught_up failed: stopping/)
+  t.match(leader, /HTTP\/1\.1 503 [^]*leader failed: stopping/)
+  await stopping
+  t.ok(server.node.stopped)
+})
+
 t.test('a port in use, or an address of another machine, is one sentence', async t => {
   const holder = createServer().listen(0, '127.0.0.1')
   await new Promise(resolve => holder.once('listening', resolve))

@@ -59,6 +59,7 @@ function heldAfter(
   steps: readonly Step[],
   revision: Revision | null,
   apart = false,
+  onMap = ranges,
 ): HeldState {
   const overlay = createOverlay()
   const machines = ranges.map((range, i) =>
@@ -78,7 +79,7 @@ function heldAfter(
     }
   }
   const replicas = [{ id: replicaId(1), node: nodeId(1n) }]
-  const shards = ranges.map((range, i) => ({ group: groupId(i + 1), range, epoch: 1, replicas }))
+  const shards = onMap.map((range, i) => ({ group: groupId(i + 1), range, epoch: 1, replicas }))
   const node = {
     id: nodeId(1n),
     name: 'one',
@@ -148,11 +149,11 @@ function read(rows: readonly StoreWrite[], { gets, scans }: StoreNeed): StoreAns
 }
 
 /** What the file of a held state has under `bucket`. */
-async function bucketOf(t: Test, held: HeldState, bucket: string): Promise<string[]> {
+async function bucketOf(t: Test, held: HeldState, bucket: string, since = 0): Promise<string[]> {
   const directory = t.testdir()
   const path = join(directory, 'file.db')
   mkdirSync(join(directory, 'work'))
-  const file = await buildSnapshot(held, join(directory, 'work'), new AbortController().signal)
+  const { file } = await buildSnapshot(held, join(directory, 'work'), NEVER, { since })
   writeFileSync(path, await file.read(0, file.bytes))
   await file.close()
   const source = await openSource(path)
@@ -204,6 +205,11 @@ t.test('a shard that was cut while it was read is not taken for whole', async t 
   await t.rejects(hashHeld(cut, 0, NEVER), HeldStateLost)
 })
 
+t.test('a first split that is not on the map yet leaves no keys out', async t => {
+  const expected = await bucketOf(t, heldAfter([ALL_KEYS], STEPS, null), 'key')
+  t.strictSame(await bucketOf(t, heldAfter(SHARDS, STEPS, 12, false, [ALL_KEYS]), 'key'), expected)
+})
+
 t.test('what came behind the revision at which all shards stand is left out', async t => {
   const expected = await bucketOf(t, heldAfter([ALL_KEYS], STEPS.slice(0, 6), null), 'key')
   t.strictSame(await bucketOf(t, heldAfter(SHARDS, STEPS, 9), 'key'), expected)
@@ -212,4 +218,21 @@ t.test('what came behind the revision at which all shards stand is left out', as
 t.test('a file knows the revision that was reached without a change', async t => {
   const entries = await bucketOf(t, heldAfter(SHARDS, STEPS, 20), 'key')
   t.match(entries.at(-1), /^0000000000000014/)
+})
+
+t.test('a file of changes has what comes after a revision, and nothing is a file of less', async t => {
+  const after = (entries: readonly string[], revision: Revision): string[] =>
+    entries.filter(entry => Number(`0x${entry.slice(0, 16)}`) > revision)
+  for (const held of [
+    heldAfter([ALL_KEYS], COMPACTED, null),
+    heldAfter(SHARDS, COMPACTED, 12),
+    heldAfter(SHARDS, COMPACTED, 12, true),
+  ]) {
+    const all = await bucketOf(t, held, 'key')
+    t.strictSame(await bucketOf(t, held, 'changes', 9), after(all, 9))
+    t.equal(after(all, 9).length, 2)
+    t.strictSame(await bucketOf(t, held, 'key', 9), [], 'nobody takes it for everything')
+    t.strictSame(await bucketOf(t, held, 'lease', 9), await bucketOf(t, held, 'lease'))
+    await t.rejects(bucketOf(t, held, 'changes', 8), /compacted up to revision 9/)
+  }
 })

@@ -1,9 +1,13 @@
 import { LevelEngine } from '@kvorum/storage'
 import t from 'tap'
 import { DiskRoom } from '#src/node/diskRoom.js'
+import { MetaChecksum } from '#src/node/metaChecksum.js'
 import { storePort } from '#src/node/storePort.js'
 import { StoreReserve } from '#src/node/storeReserve.js'
 import { SILENT } from '#src/logging.js'
+
+const roomyDisk = (): DiskRoom =>
+  new DiskRoom(() => Promise.resolve({ freeBytes: 2 ** 40, bytes: 2 ** 40 }), SILENT)
 
 t.test('a start whose rows are in doubt leaves its number when they are proven, and not before', async t => {
   const directory = t.testdir()
@@ -11,9 +15,9 @@ t.test('a start whose rows are in doubt leaves its number when they are proven, 
   for (const proven of [false, true]) {
     const engine = await LevelEngine.open(directory)
     t.not(engine.found.lastStart, 7)
-    const room = new DiskRoom(() => Promise.resolve({ freeBytes: 2 ** 40, bytes: 2 ** 40 }), SILENT)
-    const port = storePort(engine, room, {
+    const port = storePort(engine, roomyDisk(), {
       unproven: 7,
+      metaChecksum: await MetaChecksum.read(need => engine.fetch(need), 7),
       damaged: () => t.fail('nothing is damaged'),
       closing: () => undefined,
       reserve: new StoreReserve(directory, 1),
@@ -24,4 +28,25 @@ t.test('a start whose rows are in doubt leaves its number when they are proven, 
   const engine = await LevelEngine.open(directory)
   t.equal(engine.found.lastStart, 7)
   await engine.close()
+})
+
+t.test('users that were damaged while the member ran go into no snapshot', async t => {
+  const directory = t.testdir()
+  const engine = await LevelEngine.open(directory)
+  const told: string[] = []
+  const port = storePort(engine, roomyDisk(), {
+    unproven: null,
+    metaChecksum: await MetaChecksum.read(need => engine.fetch(need), 7),
+    damaged: problem => told.push(problem),
+    closing: () => undefined,
+    reserve: new StoreReserve(directory, 1),
+  })
+  const key = Buffer.from('MUann')
+  const need = { gets: [Buffer.from('M')], scans: [] }
+  await port.batch([{ key, value: Buffer.from('reader') }], { bytes: 100, sync: true, proven: true })
+  await t.resolves(port.fetch(need, port.openView()))
+  await engine.batch([{ key, value: Buffer.from('leader') }], { sync: true })
+  await t.rejects(port.fetch(need, port.openView()), { code: 'corrupt' })
+  t.match(told, [/do not match their checksum/])
+  await port.close()
 })

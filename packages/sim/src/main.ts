@@ -2,6 +2,8 @@
 import { parseArgs } from 'node:util'
 import { runSeed, virtualHours, type SeedReport } from './runSeed.js'
 import { REGRESS_SEEDS } from './regressSeeds.js'
+import { replayFile, shrinkToFile, UsageError } from './scenarioCommands.js'
+import { Coverage } from './cluster/coverage.js'
 import { Trace } from './determinism/trace.js'
 import { PROFILES, type ProfileName } from './plan/profiles.js'
 import { SECOND } from './determinism/schedule.js'
@@ -11,11 +13,13 @@ import { DRAWS, NEWEST_DRAW, type Draw } from './plan/swarm.js'
  * `npm run sim -- --seeds N [--from S]` runs N seeds, `--seed S` one. A failing seed prints one line with what
  * was violated and one with the command that repeats it; the last line sums up; the status is 1 if any failed.
  */
-const USAGE = `Usage: npm run sim -- [--seeds N] [--from S] | --seed S | --kept
+const USAGE = `Usage: npm run sim -- [--seeds N] [--from S] | --seed S | --kept | --replay FILE
   --kept                the seeds that once found a defect, each with its profile and draw
   --virtual-seconds X   length of the phase with faults
   --profile NAME        ${PROFILES.join(', ')}
   --draw N              only what draws up to N knew: a seed stays the run it was (default: ${NEWEST_DRAW})
+  --shrink FILE         with --seed: write the smallest scenario that still fails to a new file
+  --replay FILE         run such a scenario
   --until-failure       stop at the first seed that fails
   --verbose             one line per seed, and the last notes of the nodes of a failing one`
 
@@ -35,6 +39,8 @@ function main(): number {
       'virtual-seconds': { type: 'string' },
       profile: { type: 'string', default: 'swarm' },
       draw: { type: 'string', default: String(NEWEST_DRAW) },
+      shrink: { type: 'string' },
+      replay: { type: 'string' },
       'until-failure': { type: 'boolean', default: false },
       verbose: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
@@ -58,37 +64,63 @@ function main(): number {
     return values.help ? 0 : 2
   }
   const length = seconds === undefined ? {} : { virtualSeconds: Number(seconds) }
+  if (values.shrink !== undefined) {
+    if (values.seed === undefined) throw new UsageError('--shrink needs a failing seed: add --seed S')
+    shrinkToFile(from, { profile, draw, ...length }, values.shrink)
+    return 0
+  }
+  const totals = new Totals()
+  if (values.replay !== undefined) {
+    totals.add(replayFile(values.replay), `--replay ${values.replay}`, values.verbose)
+    return totals.finish()
+  }
   const runs: readonly Run[] = values.kept
     ? REGRESS_SEEDS
     : Array.from({ length: seeds }, (_, i) => ({ seed: from + i, profile, draw }))
-  const trace = new Trace()
-  let count = 0
-  let passed = 0
-  let time = 0
   for (const run of runs) {
-    count++
     const report = runSeed(run.seed, { profile: run.profile, draw: run.draw, ...length })
-    trace.label(report.trace)
-    time += report.time
-    if (report.ok) passed++
-    else tell(report, seconds, run)
-    if (values.verbose) detail(report)
+    totals.add(report, flagsOf(run, seconds), values.verbose)
     if (values['until-failure'] && !report.ok) break
   }
-  const failed = count - passed
-  console.log(
-    `sim: ${count} seeds, ${passed} passed, ${failed} failed, ${virtualHours(time)} virtual hours, trace ${trace.hex()}`,
-  )
-  return failed === 0 ? 0 : 1
+  return totals.finish()
 }
 
-function tell(report: SeedReport, seconds: string | undefined, { profile, draw }: Run): void {
+class Totals {
+  readonly #trace = new Trace()
+  readonly #faults = new Coverage()
+  #count = 0
+  #failed = 0
+  #time = 0
+
+  /** `flags` repeat the run. */
+  add(report: SeedReport, flags: string, verbose: boolean): void {
+    this.#count++
+    this.#trace.label(report.trace)
+    this.#time += report.time
+    for (const [kind, times] of Object.entries(report.faults)) this.#faults.mark(kind, times)
+    if (!report.ok) {
+      this.#failed++
+      console.log(`seed ${report.seed} failed at ${(report.time / SECOND).toFixed(6)} s: ${report.failure}`)
+      console.log(`  again: npm run sim -- ${flags} --verbose`)
+    }
+    if (verbose) detail(report)
+  }
+
+  /** Prints the totals, and returns the exit status. */
+  finish(): number {
+    const faults = this.#faults.sorted().map(([kind, times]) => `${kind} ${times}`)
+    console.log(`faults: ${faults.join(', ') || 'none'}`)
+    const seeds = `${this.#count} seeds, ${this.#count - this.#failed} passed, ${this.#failed} failed`
+    console.log(`sim: ${seeds}, ${virtualHours(this.#time)} virtual hours, trace ${this.#trace.hex()}`)
+    return this.#failed === 0 ? 0 : 1
+  }
+}
+
+function flagsOf({ seed, profile, draw }: Run, seconds: string | undefined): string {
   const length = seconds === undefined ? '' : ` --virtual-seconds ${seconds}`
   const kind = profile === 'swarm' ? '' : ` --profile ${profile}`
   const drawn = draw === NEWEST_DRAW ? '' : ` --draw ${draw}`
-  const at = (report.time / SECOND).toFixed(6)
-  console.log(`seed ${report.seed} failed at ${at} s: ${report.failure}`)
-  console.log(`  again: npm run sim -- --seed ${report.seed}${length}${kind}${drawn} --verbose`)
+  return `--seed ${seed}${length}${kind}${drawn}`
 }
 
 function detail(report: SeedReport): void {
@@ -100,4 +132,10 @@ function detail(report: SeedReport): void {
   for (const note of report.notes) console.log(`  ${note}`)
 }
 
-process.exitCode = main()
+try {
+  process.exitCode = main()
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error
+  console.error(`sim: ${error.message}`)
+  process.exitCode = 2
+}

@@ -295,4 +295,30 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'a replica was let go before it had heard of a split: the right half had no leader, as it counted on the vote of a member that never got a replica of it',
   },
+  {
+    seed: 31026,
+    profile: 'moves',
+    draw: 11,
+    found:
+      'a replica was to move to a member that was lost meanwhile, and waited for it for ever: of two places one was missing',
+  },
+  {
+    seed: 14,
+    profile: 'shardDisks',
+    draw: 12,
+    found: 'the damaged mark of a replica that had moved away crashed its member at every start',
+  },
+  {
+    seed: 26,
+    profile: 'shardDisks',
+    draw: 12,
+    found:
+      'the leader of a shard asked its damaged replica of the meta group for revisions in an endless loop',
+  },
+  {
+    seed: 114,
+    profile: 'merges',
+    draw: 12,
+    found: 'a merge made a new leader commit an entry of an earlier term',
+  },
 ]

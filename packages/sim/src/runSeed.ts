@@ -2,7 +2,7 @@ import { InvariantError, META_GROUP } from '@kvorum/model'
 import type { Anomaly } from './check/anomaly.js'
 import { checkLinearizable } from './check/linearizability.js'
 import { checkListAppend } from './check/listAppend.js'
-import { kvModel } from './check/models/kv.js'
+import { kvModel, mayBeOld } from './check/models/kv.js'
 import { checkRevisionOrder } from './check/revisionOrder.js'
 import { Cluster } from './cluster/cluster.js'
 import { compareStates, crashAll, demand, demandHashes, demandProgress } from './demands/phases.js'
@@ -16,12 +16,14 @@ import { Violation } from './invariants/violation.js'
 import { MembersOperator } from './operators/membersOperator.js'
 import { Mover } from './operators/mover.js'
 import { Nemesis } from './operators/nemesis.js'
+import { replaceDamaged } from './operators/replacement.js'
 import { Splitter } from './operators/splitter.js'
 import { Upgrader, usesNext } from './operators/upgrader.js'
-import { planRun, type PlanOptions } from './plan/plan.js'
+import { planRun, type PlanOptions, type Strike } from './plan/plan.js'
 import { AccessWorkload } from './workloads/accessWorkload.js'
 import { Watchers } from './workloads/watchers.js'
 import { Workload } from './workloads/workload.js'
+import { Merger } from './operators/merger.js'
 
 export interface SeedReport {
   readonly seed: number
@@ -36,6 +38,9 @@ export interface SeedReport {
   readonly unknown: number
   readonly committed: number
   readonly coverage: Readonly<Record<string, number>>
+  /** How many faults of each kind happened. */
+  readonly faults: Readonly<Record<string, number>>
+  readonly strikes: readonly Strike[]
   /** The last notes of each node; only of a run that failed. */
   readonly notes: readonly string[]
 }
@@ -48,9 +53,10 @@ export function runSeed(seed: number, options: PlanOptions = {}): SeedReport {
   const plan = planRun(seed, options)
   const cluster = new Cluster(plan)
   const workload = new Workload(cluster)
+  const nemesis = new Nemesis(cluster)
   let failure: string | null = null
   try {
-    live(cluster, workload)
+    live(cluster, workload, nemesis)
     judge(cluster)
     expectNone('I48 bank', META_GROUP, workload.bank.judge())
   } catch (error) {
@@ -69,17 +75,19 @@ export function runSeed(seed: number, options: PlanOptions = {}): SeedReport {
     unknown: workload.unknown,
     committed,
     coverage: coverage.toJSON(),
+    faults: cluster.faults.toJSON(),
+    strikes: nemesis.strikes,
     notes: failure === null ? [] : cluster.nodes.flatMap(node => node.notes).sort(byTime),
   }
 }
 
-function live(cluster: Cluster, workload: Workload): void {
+function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const { schedule, plan } = cluster
   const watchers = new Watchers(cluster)
   const access = new AccessWorkload(cluster)
-  const nemesis = new Nemesis(cluster)
   const operator = new MembersOperator(cluster)
   const splitter = new Splitter(cluster)
+  const merger = new Merger(cluster)
   const mover = new Mover(cluster)
   const upgrader = new Upgrader(cluster)
   const service = new Service(cluster)
@@ -91,16 +99,19 @@ function live(cluster: Cluster, workload: Workload): void {
   nemesis.start()
   operator.start()
   splitter.start()
+  merger.start()
   mover.start()
   upgrader.start()
   service.start()
   schedule.runUntil(plan.warmUp + plan.safetyTime)
   operator.finish()
   splitter.stop()
+  merger.stop()
   mover.stop()
   service.stop()
   nemesis.heal()
   upgrader.finish()
+  replaceDamaged(cluster)
   demandNobodyNamed(cluster)
   demandProgress(cluster, workload, watchers, access)
   if (plan.swarm.cluster.upgraded)
@@ -130,7 +141,7 @@ function judge(cluster: Cluster): void {
     expectNone('I39 lists', group, checkListAppend(cluster.lists.get(group)!.history()))
     const { kinds } = cluster.plan.swarm.workload
     if (kinds.includes('leases') || history.length > SEARCHED_MAX) continue
-    const linear = history.filter(({ op }) => op.kind !== 'read' || !(op.serializable || isPast(op.op)))
+    const linear = history.filter(({ op }) => op.kind !== 'read' || !(mayBeOld(op) || isPast(op.op)))
     const verdict = checkLinearizable(kvModel, linear, 20_000)
     cluster.coverage.mark(`search ${verdict.kind}`)
     if (verdict.kind === 'illegal') throw new Failure('I39 by search', { group, stuck: verdict.stuck })

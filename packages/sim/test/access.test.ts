@@ -112,7 +112,7 @@ t.test(
     for (const run of runs) {
       const fourth = drawSwarm(run.seed, new Random(run.seed), 4)
       const disk = { ...run.faults.disk, rowRotChance: 0 }
-      const workload = { ...run.workload, sessionsAcross: false, sessionsEnd: false }
+      const workload = { ...run.workload, sessionsAcross: false, sessionsEnd: false, agedShare: 0 }
       const cluster = { ...run.cluster, learnersMax: 1, asksAnybody: true }
       t.same(fourth, { ...run, cluster, workload, faults: { ...run.faults, disk } })
       const second = drawSwarm(run.seed, new Random(run.seed), 2)
@@ -128,7 +128,7 @@ t.test(
     t.ok(share(({ faults }) => faults.disk.rowRotChance > 0) > 0.5)
     t.ok(share(({ cluster }) => cluster.learnersMax > 1) > 0.5)
     t.ok(share(({ workload }) => workload.sessionsEnd) > 0.3)
-    t.equal(NEWEST_DRAW, 11)
+    t.equal(NEWEST_DRAW, 12)
   },
 )
 

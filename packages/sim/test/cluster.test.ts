@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
-import { Coverage, runSeed, type ProfileName, type SeedReport } from '@kvorum/sim'
+import { Coverage, NEWEST_DRAW, runSeed, type Draw, type ProfileName, type SeedReport } from '@kvorum/sim'
 
 t.setTimeout(300_000)
 
@@ -10,8 +10,8 @@ const MAIN = fileURLToPath(new URL('../main.js', import.meta.url))
 const simulate = (...options: string[]): { status: number | null; stdout: string } =>
   spawnSync(process.execPath, [MAIN, ...options], { encoding: 'utf8' })
 
-function run(t: Test, seed: number, profile: ProfileName = 'swarm'): SeedReport {
-  const report = runSeed(seed, { profile })
+function run(t: Test, seed: number, profile: ProfileName = 'swarm', draw: Draw = NEWEST_DRAW): SeedReport {
+  const report = runSeed(seed, { profile, draw })
   t.equal(report.failure, null, `seed ${seed} of ${profile}`, { notes: report.notes })
   return report
 }
@@ -35,7 +35,7 @@ t.test('a damaged log fails closed: the others go on without that replica', asyn
 t.test('damaged rows are filled again, and what only the log lost is mended', async t => {
   const coverage = new Coverage(['log mended', 'rows: a row is changed', 'rows: no row is left'])
   const runs = [1, 2, 3].map(seed => run(t, seed, 'rowRot'))
-  for (const report of [...runs, run(t, 3, 'bitRot')])
+  for (const report of [...runs, run(t, 3, 'bitRot', 11)])
     for (const [name, count] of Object.entries(report.coverage)) coverage.mark(name, count)
   t.same(coverage.missing(), [])
 })

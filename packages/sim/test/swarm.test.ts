@@ -84,6 +84,19 @@ void t.test('members come and go while shards split and move from the eighth dra
   }
 })
 
+void t.test('members are in zones from the twelfth draw on, in most runs of their profile', async t => {
+  const plans = Array.from({ length: 100 }, (_, seed) => planRun(seed, { profile: 'moves' }).swarm)
+  const zoned = plans.filter(({ cluster }) => cluster.zones > 0)
+  t.ok(zoned.length > 60 && zoned.length < 90, `${zoned.length}`)
+  t.ok(zoned.every(({ cluster }) => cluster.balanced))
+  for (const { seed, cluster } of zoned) {
+    const before = planRun(seed, { profile: 'moves', draw: 11 }).swarm.cluster
+    t.ok(before.zones === 0 && before.nodes <= 5)
+    t.same({ ...before, zones: cluster.zones, nodes: cluster.nodes, balanced: true }, cluster)
+  }
+  t.ok(zoned.some(({ cluster }) => cluster.nodes === 7))
+})
+
 void t.test('shards are split from the sixth draw on, in most runs of their profile', async t => {
   const plans = Array.from({ length: 100 }, (_, seed) => planRun(seed, { profile: 'shards' }))
   const split = plans.filter(({ swarm }) => swarm.cluster.splitEvery > 0)

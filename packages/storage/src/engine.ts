@@ -1,4 +1,5 @@
 import type { KeyRange, StoreAnswer, StoreNeed, StoreScan, StoreWrite } from '@kvorum/model'
+import type { CutBatches } from './level/cutBack.js'
 
 /** A view that is open; numbers are not used twice. */
 export type ViewId = number
@@ -28,6 +29,21 @@ export interface Engine {
   approximateBytes(range: KeyRange): Promise<number>
   /** Waits for what is under way. */
   close(): Promise<void>
+}
+
+/** How a store on disk was found. */
+export interface FoundStore {
+  /** What a power cut had left behind a gap; null: there was none. */
+  readonly cut: CutBatches | null
+  /** The server's start that wrote last; 0: none did; null: a release that left no proof, or nobody. */
+  readonly lastStart: number | null
+}
+
+/** An engine whose rows outlive the process. */
+export interface StateEngine extends Engine {
+  readonly found: FoundStore
+  /** What is written from now on is of that start of the server. */
+  begin(start: number): Promise<void>
 }
 
 /** Gets that `fetchNow` takes on at once; more would hold up everybody else. */

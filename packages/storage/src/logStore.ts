@@ -4,7 +4,8 @@ import type { Disk, DiskFile, DiskOp } from './disk.js'
 import type { LogIdentity } from './log/format.js'
 import { planBatch, planCover } from './log/plan.js'
 import type { LogBatch } from './log/plan.js'
-import { planDelete, planMove, planPurge, releaseTo } from './log/purge.js'
+import { closeSegment, planDelete, planMove, planPurge, planRewrite, releaseTo } from './log/purge.js'
+import type { PurgeStep } from './log/purge.js'
 import { decodeEntries, locate } from './log/read.js'
 import type { DecodedEntries, Located } from './log/read.js'
 import { recoverAsync } from './log/recover.js'
@@ -18,6 +19,12 @@ import { abandon, confirm } from './log/write.js'
 
 /** 'noSpace': nothing of it counts, and it may be tried again. Any other failure rejects and ends the store. */
 export type Written = 'written' | 'noSpace'
+
+export interface Purged {
+  readonly written: Written
+  /** A group whose entries are damaged: what was to be deleted stays. */
+  readonly damaged: GroupId | null
+}
 
 /**
  * The log in production: the planners, run on a disk. Writes go one after the other; reads go beside them.
@@ -65,9 +72,26 @@ export class LogStore {
   }
 
   /** Deletes what nobody needs. Stops early when a group's entries turn out damaged, and says which group. */
-  async purge(): Promise<{ readonly written: Written; readonly damaged: GroupId | null }> {
+  purge(): Promise<Purged> {
+    return this.#takeSteps(() => planPurge(this.#log))
+  }
+
+  /**
+   * Writes everything once more as a log with these options writes it, and deletes what there was before. A log that has
+   * a corrupt group stays as it is.
+   */
+  async rewrite(): Promise<Purged> {
+    for (const { group, corrupt } of this.#log.groups.values())
+      if (corrupt !== null) return { written: 'written', damaged: group }
+    const below = closeSegment(this.#log)
+    const written = await this.append({})
+    if (written === 'noSpace') return { written, damaged: null }
+    return this.#takeSteps(() => planRewrite(this.#log, below))
+  }
+
+  async #takeSteps(next: () => PurgeStep | null): Promise<Purged> {
     for (;;) {
-      const step = planPurge(this.#log)
+      const step = next()
       if (step === null) return { written: 'written', damaged: null }
       if (step.kind === 'delete') {
         const written = await this.#write(() => planDelete(this.#log, step.below))

@@ -3,7 +3,7 @@ import { confirm, createLog, MemoryDisk, planBatch, planCover, planPurge, releas
 import type { DiskOp, LogState } from '@kvorum/storage'
 import { applyBatch, copyModel, emptyModel, modelView, randomBatch, release } from './model.js'
 import type { Model } from './model.js'
-import { chance, IDENTITY, OPTIONS, pick, purgeOps, recoverDisk, reopen, viewOf } from './rig.js'
+import { chance, IDENTITY, newCipher, OPTIONS, pick, purgeOps, recoverDisk, reopen, viewOf } from './rig.js'
 import type { View } from './rig.js'
 
 const SHAPE = { groups: 4, entryBytesMax: 300 }
@@ -28,6 +28,9 @@ function coversModel(found: View, model: View): boolean {
 }
 
 const big = (_: string, value: unknown): unknown => (typeof value === 'bigint' ? `${value}` : value)
+
+/** Of the log that is being looked at: every fourth is encrypted. */
+let options = OPTIONS
 
 /** How often a purge did something. */
 const steps = { move: 0, delete: 0 }
@@ -57,7 +60,7 @@ function nextStep(life: Life, random: () => number): { ops: readonly DiskOp[] | 
 
 /** After a crash the log must hold everything acknowledged, and may hold the batch that was under way. */
 function checkAfterCrash(disk: MemoryDisk, acked: Model, underWay: Model, where: string): Life {
-  const { log, groups } = reopen(disk)
+  const { log, groups } = reopen(disk, options)
   const corrupt = groups.filter(group => group.corrupt !== null)
   if (corrupt.length > 0) throw new Error(`${where}: corrupt ${JSON.stringify(corrupt, big)}`)
   const found = viewOf(disk, log)
@@ -96,7 +99,8 @@ t.test('a crash at every operation loses nothing that was acknowledged (I11, I18
   let crashes = 0
   for (let seed = 1; seed <= 40; seed++) {
     const random = chance(seed)
-    let life: Life = { disk: new MemoryDisk(), log: createLog(IDENTITY, OPTIONS), model: emptyModel() }
+    options = seed % 4 === 0 ? { ...OPTIONS, cipher: newCipher() } : OPTIONS
+    let life: Life = { disk: new MemoryDisk(), log: createLog(IDENTITY, options), model: emptyModel() }
     for (let turn = 0; turn < 40; turn++) {
       const { ops, after } = nextStep(life, random)
       if (ops === null) continue
@@ -110,7 +114,7 @@ t.test('a crash at every operation loses nothing that was acknowledged (I11, I18
         crashes++
         if (!disk.listSync().some(({ name }) => name.endsWith('.wal')) && life.log.segments.length === 0)
           continue
-        const recovered = recoverDisk(disk)
+        const recovered = recoverDisk(disk, options)
         if (recovered.kind === 'fresh') {
           if (life.log.segments.length > 0) throw new Error(`seed ${seed}: a log became fresh`)
           continue
@@ -139,19 +143,19 @@ function crashInRecovery(
   where: string,
 ): void {
   for (let times = pick(random, 3); times > 0; times--) {
-    const recovered = recoverDisk(disk)
+    const recovered = recoverDisk(disk, options)
     if (recovered.kind === 'fresh' && acked.groups.size === 0) return
     if (recovered.kind !== 'recovered') throw new Error(`${where}: ${recovered.kind}`)
     disk.runSync(recovered.repairs.slice(0, pick(random, recovered.repairs.length + 1)))
     disk.crash(random)
   }
   // Where nothing was acknowledged yet, the first segment may go with the last of these crashes.
-  if (acked.groups.size === 0 && recoverDisk(disk).kind === 'fresh') return
+  if (acked.groups.size === 0 && recoverDisk(disk, options).kind === 'fresh') return
   const life = checkAfterCrash(disk, acked, after, where)
   // What was recovered is durable: another crash changes nothing any more, and the log can be written to.
   const before = JSON.stringify(viewOf(disk, life.log), big)
   disk.crash(random)
-  const again = reopen(disk)
+  const again = reopen(disk, options)
   if (JSON.stringify(viewOf(disk, again.log), big) !== before) throw new Error(`${where}: not durable`)
   const batch = randomBatch(life.model, random, SHAPE)
   disk.runSync(planBatch(again.log, batch))

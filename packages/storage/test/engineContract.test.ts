@@ -1,10 +1,11 @@
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { concatBytes, EMPTY, toHex } from '@kvorum/model'
 import type { StoreAnswer, StoreScan, StoreWrite } from '@kvorum/model'
-import { LevelEngine, MemoryEngine } from '@kvorum/storage'
+import { DiskCipher, EncryptedEngine, LevelEngine, MemoryEngine, SECRET_BYTES } from '@kvorum/storage'
 import type { Engine } from '@kvorum/storage'
 import { chance, pick } from './rig.js'
 
@@ -18,9 +19,14 @@ const newDirectory = (): string => {
   return directory
 }
 
+const newCipher = (): DiskCipher => new DiskCipher({ number: 1, secret: randomBytes(SECRET_BYTES) })
+
 const makers: Record<string, () => Promise<Engine>> = {
   MemoryEngine: async () => new MemoryEngine(),
   LevelEngine: async () => LevelEngine.open(newDirectory()),
+  'EncryptedEngine in memory': async () => EncryptedEngine.open(new MemoryEngine(), newCipher()),
+  'EncryptedEngine on LevelDB': async () =>
+    EncryptedEngine.open(await LevelEngine.open(newDirectory()), newCipher()),
 }
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1')

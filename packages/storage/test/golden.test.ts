@@ -12,6 +12,7 @@ import {
   planDelete,
   releaseTo,
 } from '@kvorum/storage'
+import type { LogOptions } from '@kvorum/storage'
 import { RECORD_KINDS } from '#src/log/format.js'
 import {
   batchOf,
@@ -23,6 +24,7 @@ import {
   G2,
   hard,
   IDENTITY,
+  newCipher,
   peer,
   persist,
   readGroup,
@@ -76,6 +78,18 @@ function life(): { before: MemoryDisk; after: MemoryDisk } {
   return { before, after: disk }
 }
 
+/** The records of level 6: entries as they are, then some that are encrypted, and those written again. */
+function encrypted(): MemoryDisk {
+  const disk = new MemoryDisk()
+  const plain = createLog(IDENTITY, OPTIONS)
+  carryOut(disk, plain, planBatch(plain, batchOf(G1, { entries: entriesFrom(1, 2, 1) })))
+  const { log } = reopen(disk, { ...OPTIONS, cipher: newCipher() })
+  carryOut(disk, log, planBatch(log, batchOf(G1, { entries: entriesFrom(3, 2, 2) })))
+  carryOut(disk, log, planMove(log, G1, entriesFrom(1, 2, 1)))
+  carryOut(disk, log, planCover(log))
+  return disk
+}
+
 /** The record of level 2: whoever does not know it does not open the directory. */
 function marked(): MemoryDisk {
   const disk = new MemoryDisk()
@@ -98,7 +112,7 @@ function golden(name: string, bytes: Uint8Array): Uint8Array {
 }
 
 t.test('format 1: the writer’s bytes have not changed', async t => {
-  for (const [stage, disk] of Object.entries({ ...life(), marked: marked() }))
+  for (const [stage, disk] of Object.entries({ ...life(), marked: marked(), encrypted: encrypted() }))
     for (const { name, bytes } of disk.listSync()) {
       const written = disk.readSync(name, 0, bytes)
       t.ok(Buffer.from(golden(`format-1-${stage}-${name}`, written)).equals(written), `${stage} ${name}`)
@@ -117,7 +131,7 @@ t.test('format 1: the files hold every kind of record', async t => {
   )
 })
 
-function replay(stage: string): { disk: MemoryDisk; opened: Opened } {
+function replay(stage: string, options: Partial<LogOptions> = OPTIONS): { disk: MemoryDisk; opened: Opened } {
   const disk = new MemoryDisk()
   const prefix = `format-1-${stage}-`
   for (const file of readdirSync(GOLDEN).filter(name => name.startsWith(prefix)))
@@ -130,7 +144,7 @@ function replay(stage: string): { disk: MemoryDisk; opened: Opened } {
         chunks: [readFileSync(`${GOLDEN}${file}`)],
       },
     ])
-  return { disk, opened: reopen(disk, OPTIONS) }
+  return { disk, opened: reopen(disk, options) }
 }
 
 t.test('format 1: the files are read as they were meant', async t => {
@@ -168,6 +182,16 @@ t.test('format 1: the files are read as they were meant', async t => {
 
 t.test('format 1: a directory that is marked with a level', async t => {
   t.match(replay('marked').opened, { level: 2, boot: { boot: 1 } })
+})
+
+t.test('format 1: entries that are encrypted', async t => {
+  const options = { ...OPTIONS, cipher: newCipher() }
+  const { disk, opened } = replay('encrypted', options)
+  const entries = readGroup(disk, opened.log, G1, 1, 4)
+  t.same(entries, entriesFrom(1, 2, 1).concat(entriesFrom(3, 2, 2)))
+  t.ok(
+    disk.listSync().every(({ name, bytes }) => !Buffer.from(disk.readSync(name, 0, bytes)).includes('4@2')),
+  )
 })
 
 t.test('format 1: the same before the purge', async t => {

@@ -5,7 +5,7 @@ import t from 'tap'
 import { clusterId } from '@kvorum/model'
 import { createStore, FileDisk, MemoryDisk, openLog, segmentName } from '@kvorum/storage'
 import type { Disk, LogStore } from '@kvorum/storage'
-import { batchOf, describe, entriesFrom, G1, G2, hard, IDENTITY, OPTIONS, persist } from './rig.js'
+import { batchOf, describe, entriesFrom, G1, G2, hard, IDENTITY, newCipher, OPTIONS, persist } from './rig.js'
 
 const directories: string[] = []
 t.teardown(() => directories.forEach(directory => rmSync(directory, { recursive: true, force: true })))
@@ -55,6 +55,44 @@ t.test('on files: written, covered, purged, read, opened again', async t => {
   t.same(await indices(opened.store, 91, 200), [91, 92, 93, 94, 95, 96, 97, 98, 99, 100])
   t.equal(opened.store.log.identity.incarnation, IDENTITY.incarnation)
   await opened.store.close()
+  return undefined
+})
+
+t.test('a log that is rewritten has the same entries, and none of its segments', async t => {
+  const disk = new MemoryDisk()
+  const plain = await open(disk)
+  for (let i = 0; i < 30; i++)
+    await plain.append({
+      groups: [
+        persist(G1, { entries: entriesFrom(i * 2 + 1, 2, 1, 90), hardState: hard(1, 1, i) }),
+        ...(i % 9 === 0 ? [persist(G2, { entries: entriesFrom(1 + i / 9, 1, 1, 40) })] : []),
+      ],
+    })
+  plain.releaseTo(G1, 7)
+  const before = disk.listSync().map(({ name }) => name)
+  const options = { ...OPTIONS, cipher: newCipher() }
+  const opened = await openLog(disk, IDENTITY, options)
+  if (opened.kind !== 'recovered') return t.fail(opened.kind)
+  const { store } = opened
+  t.same(await store.rewrite(), { written: 'written', damaged: null })
+  const files = disk.listSync().filter(({ name }) => name.endsWith('.wal'))
+  t.notOk(
+    files.some(({ name }) => before.includes(name)),
+    'all files are new',
+  )
+  for (const { name, bytes } of files)
+    t.notOk(Buffer.from(disk.readSync(name, 0, bytes)).includes('....'), 'nothing of an entry can be read')
+  const again = await openLog(disk, IDENTITY, options)
+  if (again.kind !== 'recovered') return t.fail(again.kind)
+  for (const [group, first, last] of [
+    [G1, 1, 60],
+    [G2, 1, 4],
+  ] as const) {
+    const read = await again.store.readEntries(group, first, last, 1e9)
+    const pad = group === G1 ? 90 : 40
+    t.same(read.ok && read.entries.map(describe), entriesFrom(first, last - first + 1, 1, pad).map(describe))
+  }
+  t.match(again.recovered.groups, [{ hardState: hard(1, 1, 29) }, { corrupt: null }])
   return undefined
 })
 

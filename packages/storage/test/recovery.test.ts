@@ -25,6 +25,7 @@ import {
   G2,
   hard,
   IDENTITY,
+  newCipher,
   OPTIONS,
   peer,
   persist,
@@ -323,7 +324,7 @@ t.test('laterLevel: only who knows what is in use opens the directory', async t 
   const recovered = note(recoverDisk(disk))
   t.match(recovered, {
     kind: 'refused',
-    reason: /Nothing was changed: run the release that ran here last, or a later one \(level 5; .* up to 4\)/,
+    reason: /Nothing was changed: run the release that ran here last, or a later one \(level 8; .* up to 7\)/,
   })
   const later = { ...OPTIONS, knows: LEVEL + 1 }
   t.match(recoverDisk(disk, later), { kind: 'recovered', level: LEVEL + 1 }, 'the mark never goes down')
@@ -584,6 +585,22 @@ t.test('unknownFormat and unknownKind: refused, never skipped', async t => {
   const flags = disk.copy()
   forge(flags, recordsIn(flags, 1)[1]!.at, bytes => bytes.writeUInt8(7, 28 + 16))
   t.match(note(recoverDisk(flags)), { kind: 'refused' }, 'content that no writer of this format produces')
+})
+
+t.test('encrypted and otherKeys: refused, and nothing is changed', async t => {
+  const disk = new MemoryDisk()
+  const log = createLog(IDENTITY, { ...OPTIONS, cipher: newCipher() })
+  carryOut(disk, log, planBatch(log, batchOf(G1, { entries: entriesFrom(1, 3, 1) })))
+  t.match(note(recoverDisk(disk)), {
+    kind: 'refused',
+    reason: /encrypted. Name the file .*--encryption-key-file/,
+  })
+  const other = { ...OPTIONS, cipher: newCipher(2) }
+  t.match(note(recoverDisk(disk, other)), { kind: 'refused', reason: /encrypted with other keys/ })
+  t.match(recoverDisk(disk, { ...OPTIONS, cipher: newCipher() }), {
+    kind: 'recovered',
+    groups: [{ lastIndex: 3 }],
+  })
 })
 
 t.test('a length is not believed before its checksum', async t => {

@@ -4,6 +4,7 @@ import {
   abandon,
   confirm,
   decodeEntries,
+  DiskCipher,
   DiskError,
   locate,
   MemoryDisk,
@@ -11,6 +12,7 @@ import {
   planMove,
   planPurge,
   recover,
+  SECRET_BYTES,
 } from '@kvorum/storage'
 import type {
   DiskOp,
@@ -38,6 +40,10 @@ export const OPTIONS: Partial<LogOptions> = {
   pinnedSegmentsMax: 2,
   moveBytesMax: 1500,
 }
+
+/** The same each time, so that the files of tests are. */
+export const newCipher = (number = 1): DiskCipher =>
+  new DiskCipher({ number, secret: Buffer.alloc(SECRET_BYTES, number) })
 
 /** mulberry32: a seed gives the same numbers everywhere. */
 export function chance(seed: number): () => number {

@@ -106,6 +106,7 @@ function nodeConfig(station: number, count: number, config: ServerConfig): NodeC
     log: LOG,
     recoveredEntriesMax: Infinity,
     balance: null,
+    zone: '',
     level: LEVEL,
   }
 }

@@ -9,6 +9,7 @@ import type { FlagValues } from '../flag.js'
 import { connectOptions, endpointsOf, type GlobalValues } from '../globals.js'
 import type { Io } from '../io.js'
 import { accepted, rejected } from '../parsed.js'
+import { checkData } from './checkData.js'
 
 const NO_PREFIX = '--prefix must not be empty, because the check deletes all keys with this prefix at the end'
 const SECONDS = 60
@@ -164,4 +165,4 @@ async function residentBytes(io: Io, globals: GlobalValues): Promise<number> {
   return Number(found[1])
 }
 
-export const checkCommands: readonly Command[] = [perf, datascale]
+export const checkCommands: readonly Command[] = [perf, datascale, checkData]

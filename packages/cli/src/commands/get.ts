@@ -2,11 +2,12 @@ import { EMPTY } from '@kvorum/model'
 import { pb, type Init } from '@kvorum/protocol'
 import { defineClientCommand } from '../command.js'
 import { withConnection } from '../session.js'
-import { choice, count, toggle, type FlagValues } from '../flag.js'
+import { choice, count, duration, toggle, type FlagValues } from '../flag.js'
 import { printAnswer } from '../format/answer.js'
 import { createPrinter, printHeaderFields, printKeyValueFields, printPair } from '../format/printer.js'
 import type { Printer } from '../format/printer.js'
-import { accepted, type Parsed } from '../parsed.js'
+import { accepted, rejected, type Parsed } from '../parsed.js'
+import { revisionOf, time } from '../past/moment.js'
 import type { Arguments } from '../arguments.js'
 import { keyRange, RANGE_FLAGS } from '../keyRange.js'
 
@@ -69,6 +70,11 @@ export function getRequest(args: Arguments<typeof GET_FLAGS>): Parsed<Init<pb.Ra
 
 const COMMAND_FLAGS = {
   ...GET_FLAGS,
+  'max-age': duration(
+    'What is at most so old will do: the member that is asked answers by itself if it can, a learner, too.',
+    0,
+  ),
+  at: time('Read as of this time: 14:05, "2026-03-01 14:05", or 10m for ten minutes ago.'),
   stream: toggle('Stream the answer, for results that are too large for one message.'),
 } as const
 
@@ -85,10 +91,18 @@ export const get = defineClientCommand<typeof COMMAND_FLAGS, Prepared>({
   rest: { least: 1, most: 2, areBytes: true },
   prepare: args => {
     const request = getRequest(args)
-    return request.ok ? accepted({ request: request.value, flags: args.flags }) : request
+    if (!request.ok) return request
+    if (args.flags.at !== null && args.flags.rev > 0) return rejected('--at and --rev cannot be combined')
+    const max_age_ms = Math.floor(args.flags['max-age'])
+    const aged = max_age_ms > 0 ? { ...request.value, serializable: false, max_age_ms } : request.value
+    return accepted({ request: aged, flags: args.flags })
   },
-  run: (io, globals, { request, flags }) =>
+  run: (io, globals, { request: latest, flags }) =>
     withConnection(io, globals, async connection => {
+      const request =
+        flags.at === null
+          ? latest
+          : { ...latest, revision: await revisionOf(connection, flags.at, latest.key!) }
       const out = createPrinter(io, globals)
       const print = (response: pb.RangeResponse): void => printRange(out, response, flags)
       if (!flags.stream) print(await connection.call('etcdserverpb.KV/Range', request))

@@ -1,5 +1,6 @@
 import { defineCommand } from '../command.js'
 import { DONE } from '../exitStatus.js'
+import { KEY_FLAG } from '../encryptionKey.js'
 import { count } from '../flag.js'
 import { factsText, FORMAT_FLAG, type FileFormat } from '../format/facts.js'
 import { loadServer } from '../loadServer.js'
@@ -7,6 +8,7 @@ import { accepted } from '../parsed.js'
 
 const FLAGS = {
   ...FORMAT_FLAG,
+  ...KEY_FLAG,
   rev: count('revision', 'Hash up to this revision; 0 is the newest of the file.'),
 } as const
 
@@ -14,6 +16,7 @@ interface Prepared {
   readonly file: string
   readonly revision: number
   readonly format: FileFormat
+  readonly keyFile: string
 }
 
 export const hashkv = defineCommand<typeof FLAGS, Prepared>({
@@ -27,10 +30,15 @@ export const hashkv = defineCommand<typeof FLAGS, Prepared>({
   ignoresGlobals: true,
   rest: { least: 1, most: 1 },
   prepare: ({ rest: [file = ''], flags }) =>
-    accepted({ file, revision: flags.rev, format: flags['write-out'] }),
-  run: async (io, { file, revision, format }) => {
+    accepted({
+      file,
+      revision: flags.rev,
+      format: flags['write-out'],
+      keyFile: flags['encryption-key-file'],
+    }),
+  run: async (io, { file, revision, format, keyFile }) => {
     const { snapshotHashKv } = await loadServer()
-    const found = await snapshotHashKv(file, revision)
+    const found = await snapshotHashKv(file, revision, keyFile)
     const { hash, hashRevision, compactRevision } = found
     const text = factsText(format, {
       json: found,

@@ -19,8 +19,11 @@ function leaseArgument({ rest }: { readonly rest: readonly string[] }): Parsed<L
 }
 
 /** With `-w json` etcd's command puts the header's fields beside the others. */
-const flatJson = (header: pb.ResponseHeader | null, fields: Readonly<Record<string, unknown>>): string =>
-  explicit({ ...header, ...fields })
+function flatJson(header: pb.ResponseHeader | null, fields: Readonly<Record<string, unknown>>): string {
+  if (header === null) return explicit(fields)
+  const { cluster_id, member_id, revision, raft_term } = header
+  return explicit({ cluster_id, member_id, revision, raft_term, ...fields })
+}
 
 const grant = defineClientCommand<typeof NO_FLAGS, number>({
   name: 'lease grant',

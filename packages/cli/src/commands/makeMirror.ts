@@ -1,12 +1,12 @@
-import { concatBytes, EMPTY } from '@kvorum/model'
+import { concatBytes, EMPTY, prefixEnd } from '@kvorum/model'
 import { defineClientCommand } from '../command.js'
+import { DESTINATION_FLAGS, destinationOf } from '../destination.js'
 import { FAILED } from '../exitStatus.js'
-import { count, key, text, toggle, type FlagValues } from '../flag.js'
-import type { GlobalValues } from '../globals.js'
-import { ESCAPED_FLAG, givenBytes, keyRange } from '../keyRange.js'
+import { count, duration, key, text, toggle, type FlagValues } from '../flag.js'
+import { ESCAPED_FLAG, givenBytes, keyRange, type RequestedRange } from '../keyRange.js'
 import { mirror, type MirrorPlan } from '../mirror/mirror.js'
+import { runLasting } from '../mirror/runLasting.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
-import { withPassword } from '../password.js'
 import { startProgress } from '../progress.js'
 import { withConnection } from '../session.js'
 
@@ -20,16 +20,19 @@ const FLAGS = {
   'dest-prefix': key('Prefix of the keys in the destination, instead of --prefix.'),
   'no-dest-prefix': toggle('Remove the prefix in the destination.'),
   rev: count('revision', 'Copy only changes from this revision on; 0 copies existing keys first.'),
-  'max-txn-ops': count('n', 'Maximum number of keys in a transaction of the destination.', OPS_MAX),
-  'dest-cacert': text('file', 'CA certificates for the destination, PEM.'),
-  'dest-cert': text('file', 'Client certificate for the destination, PEM.'),
-  'dest-key': text('file', 'Private key of the client certificate, PEM.'),
-  'dest-insecure-transport': toggle(
-    '--dest-insecure-transport=false: use TLS even if <destination> has no https.',
-    true,
+  name: text(
+    'name',
+    'Remember under this name in the destination how far the mirror is, and go on from there after a restart.',
   ),
-  'dest-user': text('name[:password]', 'User name for the destination.'),
-  'dest-password': text('password', 'Password of --dest-user, if it is not part of it.'),
+  replace: toggle(
+    'With --name: a new mirror may overwrite and delete the keys that the destination has there.',
+  ),
+  'compare-every': duration(
+    'With --name: how often to compare all keys and correct what differs; 0s: never.',
+    0,
+  ),
+  'max-txn-ops': count('n', 'Maximum number of keys in a transaction of the destination.', OPS_MAX),
+  ...DESTINATION_FLAGS,
 } as const
 
 type Flags = FlagValues<typeof FLAGS>
@@ -46,7 +49,9 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
   summary: 'Copies keys to another cluster, and then every change, until you stop it.',
   details:
     'Prints the number of written keys every 30 seconds. Leases are not copied: keys in the destination stay until\n' +
-    'they are deleted at the source.',
+    'they are deleted at the source.\n\n' +
+    'With --name it can be stopped and started at any time, and its keys in the destination are all its own: what the\n' +
+    'source does not have is deleted there.',
   flags: FLAGS,
   rest: { least: 1, most: 1 },
   prepare: ({ rest: [destination = ''], flags }) => {
@@ -54,9 +59,17 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
     return plan.ok ? accepted({ plan: plan.value, destination, flags }) : plan
   },
   run: async (io, globals, { plan, destination, flags }) => {
-    const there = await withPassword(io, destinationOf(globals, destination, flags), 'Destination Password: ')
+    const there = await destinationOf(io, globals, destination, flags)
     return withConnection(io, globals, source =>
       withConnection(io, there, async target => {
+        if (flags.name !== '') {
+          const lasting = { name: flags.name, replaces: flags.replace, compareMs: flags['compare-every'] }
+          const sides = [
+            { connection: source, range: plan.range },
+            { connection: target, range: below(plan.target(givenPrefix(flags))) },
+          ] as const
+          return runLasting(io, ...sides, { ...plan, ...lasting })
+        }
         let copied = 0
         const progress = startProgress(io, 'keys')
         const timer = setInterval(() => {
@@ -85,10 +98,25 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
   },
 })
 
+const ZERO = Uint8Array.of(0)
+
+const below = (prefix: Uint8Array): RequestedRange => ({
+  key: prefix.length === 0 ? ZERO : prefix,
+  range_end: prefixEnd(prefix) ?? ZERO,
+})
+
+function givenPrefix(flags: Flags): Uint8Array {
+  const prefix = givenBytes(flags.prefix, flags)
+  return prefix.ok ? prefix.value : EMPTY
+}
+
 function planOf(flags: Flags): Parsed<MirrorPlan> {
   const [prefix, given] = [givenBytes(flags.prefix, flags), givenBytes(flags['dest-prefix'], flags)]
   if (!prefix.ok) return prefix
   if (!given.ok) return given
+  if (flags.name === '' && (flags.replace || flags['compare-every'] > 0))
+    return rejected('--replace and --compare-every need --name')
+  if (flags.name !== '' && flags.rev > 1) return rejected('--rev and --name cannot be combined')
   if (flags['no-dest-prefix'] && given.value.length > 0)
     return rejected('--dest-prefix and --no-dest-prefix cannot be combined')
   const range = keyRange({ rest: [flags.prefix], flags: { ...flags, prefix: true, 'from-key': false } })
@@ -103,18 +131,3 @@ function planOf(flags: Flags): Parsed<MirrorPlan> {
     target: found => concatBytes(other, found.subarray(own.length)),
   })
 }
-
-/** How the destination is asked; nothing that lets somebody in at the source is shown there. */
-const destinationOf = (globals: GlobalValues, endpoints: string, flags: Flags): GlobalValues => ({
-  ...globals,
-  endpoints,
-  'discovery-srv': '',
-  cacert: flags['dest-cacert'],
-  cert: flags['dest-cert'],
-  key: flags['dest-key'],
-  'insecure-transport': flags['dest-insecure-transport'],
-  'insecure-skip-tls-verify': false,
-  user: flags['dest-user'],
-  password: flags['dest-password'],
-  'auth-jwt-token': '',
-})

@@ -59,7 +59,8 @@ const list = defineClientCommand<typeof LIST_FLAGS, { readonly linearizable: boo
   name: 'member list',
   usage: '[flags]',
   summary: 'Lists the members of the cluster.',
-  details: 'Simple output: id, status, name, peer URLs, client URLs, is learner.',
+  details:
+    'Simple output: id, status, name, peer URLs, client URLs, is learner; and the zone, if a member is in one.',
   flags: LIST_FLAGS,
   formats: ['simple', 'json', 'fields', 'table', 'protobuf'],
   rest: { least: 0, most: 0 },
@@ -68,10 +69,11 @@ const list = defineClientCommand<typeof LIST_FLAGS, { readonly linearizable: boo
     withConnection(io, globals, async connection => {
       const response = await connection.call('etcdserverpb.Cluster/MemberList', request)
       const out = createPrinter(io, globals)
-      const rows = response.members.map(rowOf)
+      const hasZones = response.members.some(({ zone }) => zone !== '')
+      const rows = response.members.map(member => [...rowOf(member), ...(hasZones ? [member.zone] : [])])
       printAnswer(out, 'etcdserverpb.Cluster/MemberList', response, {
         json: () => jsonOf(out, response),
-        table: () => ({ head: TITLES, rows }),
+        table: () => ({ head: hasZones ? [...TITLES, 'ZONE'] : TITLES, rows }),
         fields: () => printMemberFields(out, response),
         simple: () => rows.forEach(row => out.line(row.join(', '))),
       })
@@ -91,12 +93,13 @@ const rowOf = ({ ID, name, peerURLs, clientURLs, isLearner }: pb.Member): string
 
 function printMemberFields(out: Printer, { header, members }: pb.MemberListResponse): void {
   printHeaderFields(out, header)
-  for (const { ID, name, peerURLs, clientURLs, isLearner } of members) {
+  for (const { ID, name, peerURLs, clientURLs, isLearner, zone } of members) {
     out.field('ID', ID)
     out.field('Name', Buffer.from(name))
     for (const url of peerURLs) out.field('PeerURL', Buffer.from(url))
     for (const url of clientURLs) out.field('ClientURL', Buffer.from(url))
     out.field('IsLearner', isLearner)
+    if (zone !== '') out.field('Zone', Buffer.from(zone))
     out.line('')
   }
 }

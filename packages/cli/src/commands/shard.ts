@@ -84,6 +84,23 @@ const split = defineVerb({
   fields: (out, { right }) => out.field('Right', right),
 })
 
+const merge = defineVerb({
+  name: 'shard merge',
+  usage: '<shard> <shard> [flags]',
+  summary: 'Merges two neighbouring shards. No data is copied.',
+  details: 'Both must be on the same members. The one with the lower keys keeps its number.',
+  flags: NO_FLAGS,
+  rest: { least: 2, most: 2 },
+  prepare: ({ rest: [first = '', second = ''] }) => {
+    const [shard, other] = [parseShard(first), parseShard(second)]
+    if (!shard.ok) return shard
+    return other.ok ? accepted({ shard: shard.value, other: other.value }) : other
+  },
+  ask: (connection, request) => connection.call('kvorum.v1.Shard/Merge', request),
+  simple: (out, _, { shard, other }) =>
+    out.line(`Merging shards ${shard} and ${other}; kvorum shard list shows the progress`),
+})
+
 const MOVE_FLAGS = {
   from: text('member', 'Name or id of the member that gives up the replica.'),
   to: text('member', 'Name or id of the member that gets it.'),
@@ -134,7 +151,7 @@ const transfer = defineVerb({
   simple: (out, _, { shard, to }) => out.line(`Shard ${shard} is now led by ${to}`),
 })
 
-const { MOVE, SPLIT } = pb.ShardStepKind
+const { MERGE, MOVE, SPLIT } = pb.ShardStepKind
 const R = pb.ShardStepReason
 const REASONS: ReadonlyMap<number, string> = new Map([
   [R.NODE_DEAD, 'the member has been away for too long'],
@@ -142,16 +159,22 @@ const REASONS: ReadonlyMap<number, string> = new Map([
   [R.NODE_DRAINING, 'the member is being drained'],
   [R.TOO_FEW_REPLICAS, 'the shard has too few replicas'],
   [R.TOO_MANY_REPLICAS, 'the shard has too many replicas'],
+  [R.ZONES_UNEVEN, 'another zone has fewer of its replicas'],
   [R.REPLICAS_UNEVEN, 'the member has more replicas than others'],
   [R.BYTES_UNEVEN, 'the member has more data than others'],
   [R.LEADERS_UNEVEN, 'the member leads more shards than others'],
   [R.BYTES_MANY, 'it is larger than --shard-split-size'],
+  [R.BYTES_FEW, 'together they are smaller than --shard-merge-size'],
+  [R.TO_BE_MERGED, 'it is to be merged with the shard before it'],
   [R.REQUESTS_MANY, 'it gets far more requests than others'],
 ])
 
 const reasonText = (reason: number): string => REASONS.get(reason) ?? `of reason ${reason}`
 
-const stepText = ({ kind, shard, from_id: from, to_id: to, reason, split_at: at }: pb.ShardStep): string => {
+const stepText = (step: pb.ShardStep): string => {
+  const { kind, shard, from_id: from, to_id: to, reason, split_at: at } = step
+  if (kind === MERGE)
+    return `shard ${shard}: merge with shard ${step.merge_right}, because ${reasonText(reason)}`
   if (kind === SPLIT) return `shard ${shard}: split at ${quote(at)}, because ${reasonText(reason)}`
   const ends = [...(from === 0n ? [] : [`from ${hex(from)}`]), ...(to === 0n ? [] : [`to ${hex(to)}`])].join(
     ' ',
@@ -195,9 +218,15 @@ const plan = defineVerb({
   },
   table: ({ steps }) => ({
     head: ['SHARD', 'STEP', 'FROM', 'TO', 'REASON'],
-    rows: steps.map(({ shard, kind, from_id: from, to_id: to, reason, split_at: at }) => [
+    rows: steps.map(({ shard, kind, from_id: from, to_id: to, reason, split_at: at, merge_right: right }) => [
       String(shard),
-      kind === SPLIT ? `split at ${quote(at)}` : kind === MOVE ? 'move' : 'transfer',
+      kind === SPLIT
+        ? `split at ${quote(at)}`
+        : kind === MERGE
+          ? `merge with ${right}`
+          : kind === MOVE
+            ? 'move'
+            : 'transfer',
       from === 0n ? '-' : hex(from),
       to === 0n ? '-' : hex(to),
       reasonName(reason),
@@ -205,4 +234,4 @@ const plan = defineVerb({
   }),
 })
 
-export const shardCommands: readonly Command[] = [list, split, move, transfer, plan]
+export const shardCommands: readonly Command[] = [list, split, merge, move, transfer, plan]

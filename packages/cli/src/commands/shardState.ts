@@ -7,6 +7,7 @@ export function shardState(response: pb.ListShardsResponse, shard: pb.ShardDescr
   const missing = isWithoutMajority(response, shard) ? ', no majority' : ''
   if (state === pb.ShardState.SPLITTING) return `splitting at ${quote(at)} into ${right}${missing}`
   if (state === pb.ShardState.MOVING) return `moving${missing}`
+  if (state === pb.ShardState.MERGING) return `merging${missing}`
   return missing === '' ? 'steady' : 'no majority'
 }
 

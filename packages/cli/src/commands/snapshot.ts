@@ -1,10 +1,12 @@
 import { statSync } from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { utf8 } from '@kvorum/model'
-import type { DirectoryStatus } from '@kvorum/server'
+import type { DirectoryStatus, RestoreRequest } from '@kvorum/server'
 import { defineClientCommand, defineCommand, type Command } from '../command.js'
 import { DONE, FAILED, INTERRUPTED } from '../exitStatus.js'
-import { optionalCount, text, toggle } from '../flag.js'
+import { KEY_FLAG } from '../encryptionKey.js'
+import { optionalCount, text, toggle, type FlagValues } from '../flag.js'
 import { formatBytes } from '../format/bytes.js'
 import { factsText, FORMAT_FLAG, type FileFormat } from '../format/facts.js'
 import { quote } from '../format/quote.js'
@@ -14,24 +16,26 @@ import { withConnection } from '../session.js'
 import { loadServer } from '../loadServer.js'
 import { ownerOf } from '../ownerOf.js'
 import { logLines } from '../replayedLog.js'
-import { saveSnapshot } from '../snapshotFile.js'
+import { saveSnapshot, type Writer } from '../snapshotFile.js'
 import type { Io } from '../io.js'
 
-const save = defineClientCommand<Record<never, never>, string>({
+const save = defineClientCommand<typeof KEY_FLAG, { file: string; keyFile: string }>({
   name: 'snapshot save',
-  usage: '<file>',
+  usage: '<file> [flags]',
   summary: "Saves a backup in etcd's format, and verifies it.",
-  details: 'The file appears under its name when it is complete.',
-  flags: {},
+  details:
+    'The file appears under its name when it is complete. An encrypted one can only be read by kvorum, with the same key.',
+  flags: KEY_FLAG,
   rest: { least: 1, most: 1 },
-  prepare: ({ rest }) => accepted(rest[0]!),
-  run: (io, globals, file) =>
-    withConnection(io, globals, async connection => {
+  prepare: ({ rest, flags }) => accepted({ file: rest[0]!, keyFile: flags['encryption-key-file'] }),
+  run: async (io, globals, { file, keyFile }) => {
+    const writerOn = await encryptingWith(keyFile)
+    return withConnection(io, globals, async connection => {
       const progress = startProgress(io, 'bytes')
       try {
         const told = (got: number, left: number): void =>
           progress.tell({ amount: got, share: got / Math.max(got + left, 1) })
-        const { bytes, version } = await saveSnapshot(file, connection.snapshot(), told)
+        const { bytes, version } = await saveSnapshot(file, connection.snapshot(), told, writerOn)
         progress.clear()
         io.say(`Fetched ${formatBytes(bytes)}.`)
         io.write(`Snapshot saved at ${file}\n`)
@@ -42,10 +46,22 @@ const save = defineClientCommand<Record<never, never>, string>({
         io.say(`Error: ${(error as Error).message}`)
         return INTERRUPTED
       }
-    }),
+    })
+  },
 })
 
-const status = defineCommand<typeof FORMAT_FLAG, { file: string; format: FileFormat }>({
+/** Undefined: the file is as the server sends it. */
+export async function encryptingWith(keyFile: string): Promise<((handle: FileHandle) => Writer) | undefined> {
+  if (keyFile === '') return undefined
+  const { EncryptedWriter, readKeyFile } = await loadServer()
+  const keys = await readKeyFile(keyFile)
+  if (!keys.ok) throw new Error(keys.reason)
+  return handle => new EncryptedWriter(handle, keys.value[0]!)
+}
+
+const STATUS_FLAGS = { ...FORMAT_FLAG, ...KEY_FLAG } as const
+
+const status = defineCommand<typeof STATUS_FLAGS, { file: string; format: FileFormat; keyFile: string }>({
   name: 'snapshot status',
   usage: '<file or data directory> [-w table]',
   summary: 'Verifies a snapshot file and prints what it contains, or identifies a data directory.',
@@ -54,18 +70,19 @@ const status = defineCommand<typeof FORMAT_FLAG, { file: string; format: FileFor
     'file of etcd 3.5 or older has no version. For the data directory of a member of kvorum: member id, cluster id,\n' +
     'starts, replicas, newest raft term, size; -w json adds the log position of each replica. For that of an etcd, the\n' +
     'same as for its database file.',
-  flags: FORMAT_FLAG,
+  flags: STATUS_FLAGS,
   ignoresGlobals: true,
   rest: { least: 1, most: 1 },
-  prepare: ({ rest, flags }) => accepted({ file: rest[0]!, format: flags['write-out'] }),
-  run: async (io, { file, format }) => {
+  prepare: ({ rest, flags }) =>
+    accepted({ file: rest[0]!, format: flags['write-out'], keyFile: flags['encryption-key-file'] }),
+  run: async (io, { file, format, keyFile }) => {
     const { directoryStatus, snapshotStatus } = await loadServer()
     const owner =
       statSync(file, { throwIfNoEntry: false })?.isDirectory() === true ? await ownerOf(file) : null
     const text =
       owner === 'kvorum'
-        ? directoryText(await directoryStatus(file), format)
-        : statusText(await snapshotStatus(owner === null ? file : databaseIn(file)), format)
+        ? directoryText(await directoryStatus(file, keyFile), format)
+        : statusText(await snapshotStatus(owner === null ? file : databaseIn(file), keyFile), format)
     io.write(`${text}\n`)
     return DONE
   },
@@ -124,7 +141,9 @@ const statusText = (found: Found, format: FileFormat): string =>
     },
   })
 
-const RESTORE_FLAGS = {
+/** What the data directory is made for. */
+export const RESTORE_SETTINGS = {
+  ...KEY_FLAG,
   'data-dir': text('path', 'Data directory to create; must be empty or missing. Default: <name>.kvorum.'),
   name: text('name', 'Name of this member.', 'default'),
   'initial-cluster': text('name=url,...', 'Members of the new cluster. Default: this one alone.'),
@@ -134,6 +153,10 @@ const RESTORE_FLAGS = {
     'count',
     'Number of replicas of each shard, as for the servers. Default: one on every member.',
   ),
+} as const
+
+const RESTORE_FLAGS = {
+  ...RESTORE_SETTINGS,
   'wal-dir': text('path', 'For the data directory of an etcd that ran with --wal-dir: the same directory.'),
   'committed-only': toggle(
     'For the data directory of an etcd: omit log entries that it did not know to be committed.',
@@ -162,14 +185,14 @@ interface RestorePlan {
   readonly bumpRevision: number
 }
 
-const SETTINGS = [
-  'data-dir',
-  'name',
-  'initial-cluster',
-  'initial-cluster-token',
-  'initial-advertise-peer-urls',
-  'replicas',
-] as const
+/** As the server takes them. */
+export const settingsIn = (
+  flags: FlagValues<typeof RESTORE_SETTINGS>,
+  given: ReadonlySet<string>,
+): readonly string[] =>
+  (Object.keys(RESTORE_SETTINGS) as (keyof typeof RESTORE_SETTINGS)[])
+    .filter(name => given.has(name) || flags[name] !== '')
+    .map(name => `--${name}=${flags[name]}`)
 
 const restore = defineCommand<typeof RESTORE_FLAGS, RestorePlan>({
   name: 'snapshot restore',
@@ -194,17 +217,19 @@ const restore = defineCommand<typeof RESTORE_FLAGS, RestorePlan>({
       file: rest[0]!,
       logFolder: flags['wal-dir'],
       committedOnly: flags['committed-only'],
-      settings: SETTINGS.filter(name => given.has(name) || flags[name] !== '').map(
-        name => `--${name}=${flags[name]}`,
-      ),
+      settings: settingsIn(flags, given),
       skipHashCheck: flags['skip-hash-check'],
       bumpRevision: bump ?? 0,
     })
   },
-  run: runRestore,
+  run: (io, { settings, ...plan }) => restoreWith(io, settings, plan),
 })
 
-async function runRestore(io: Io, { settings, ...plan }: RestorePlan): Promise<number> {
+export async function restoreWith(
+  io: Io,
+  settings: readonly string[],
+  plan: Omit<RestoreRequest, 'config' | 'told'>,
+): Promise<number> {
   const { loadConfig, restoreSnapshot } = await loadServer()
   const loaded = loadConfig({ argv: settings, environment: {}, readFile: () => '' })
   if (loaded.kind !== 'run') {
@@ -218,7 +243,8 @@ async function runRestore(io: Io, { settings, ...plan }: RestorePlan): Promise<n
   const restoring = restoreSnapshot({ ...plan, config, told }).finally(() => progress.clear())
   const { revision, leases, log, logBeside } = await restoring
   io.write(`Restored ${plan.file} into ${config.dataDir} (revision ${revision}, ${leases} leases)\n`)
-  for (const line of log === undefined ? [] : logLines(log, plan.committedOnly)) io.write(`${line}\n`)
+  for (const line of log === undefined ? [] : logLines(log, plan.committedOnly === true))
+    io.write(`${line}\n`)
   if (logBeside !== undefined)
     io.say(
       `Warning: the log of that etcd, ${logBeside}, was not applied, so the last writes may be missing. To include ` +

@@ -1,4 +1,4 @@
-import { concatBytes, toKeyString } from '@kvorum/model'
+import { toKeyString } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
 import { defineClientCommand, type Command } from '../command.js'
 import type { Connection } from '../connection.js'
@@ -9,9 +9,9 @@ import { keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
 import { pairLine, parsePairLine, type Pair } from '../lines/pairLine.js'
 import { startProgress, type Done } from '../progress.js'
 import { withConnection } from '../session.js'
+import { pagesOf } from '../past/differences.js'
 import { accepted } from '../parsed.js'
 
-const PAGE_KEYS = 1000
 const ZERO = Uint8Array.of(0)
 const TELL_MS = 5_000
 
@@ -39,21 +39,6 @@ const exporting = defineClientCommand<typeof RANGE_FLAGS, RequestedRange>({
       io.say(`Exported ${count} ${count === 1 ? 'key' : 'keys'}.`)
     }),
 })
-
-async function* pagesOf(
-  connection: Connection,
-  { key, range_end }: RequestedRange,
-): AsyncGenerator<pb.RangeResponse, void, undefined> {
-  const isOne = range_end.length === 0
-  for (let [from, revision] = [key, 0]; ;) {
-    const request = { key: from, range_end, revision, limit: PAGE_KEYS }
-    const page = await connection.call('etcdserverpb.KV/Range', request)
-    yield page
-    if (!page.more || isOne) return
-    revision ||= page.header?.revision ?? 0
-    from = concatBytes(page.kvs.at(-1)!.key, ZERO)
-  }
-}
 
 const TXN_KEYS = 100
 const TXN_BYTES = 512 * 1024

@@ -30,6 +30,8 @@ Try it, in another terminal:
   etcdctl --endpoints ${all} get hello
   curl http://${endpoint(plans[0]!)}/health
 
+See it in a browser: http://${endpoint(plans[0]!)}/console
+
 If you kill a node, the others continue while a majority runs. Ctrl-C stops them all.
 `
 }

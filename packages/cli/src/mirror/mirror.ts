@@ -17,7 +17,7 @@ export interface MirrorPlan {
 type Op = Init<pb.RequestOp>
 
 const PAGE_KEYS = 100
-const TXN_BYTES_MAX = 1024 * 1024
+export const TXN_BYTES_MAX = 1024 * 1024
 const ZERO = Uint8Array.of(0)
 
 /**
@@ -72,12 +72,12 @@ async function copyAll(
   }
 }
 
-const opOf = ({ type, kv }: pb.Event, { target }: MirrorPlan): Op => {
+export const opOf = ({ type, kv }: pb.Event, { target }: MirrorPlan): Op => {
   const key = target(kv!.key)
   return type === 0 ? { request_put: { key, value: kv!.value } } : { request_delete_range: { key } }
 }
 
-function byRevision(events: readonly pb.Event[]): pb.Event[][] {
+export function byRevision(events: readonly pb.Event[]): pb.Event[][] {
   const groups: pb.Event[][] = []
   for (const event of events) {
     const last = groups.at(-1)
@@ -87,7 +87,7 @@ function byRevision(events: readonly pb.Event[]): pb.Event[][] {
   return groups
 }
 
-const sizeOf = ({ request_put: put, request_delete_range: deletion }: Op): number =>
+export const sizeOf = ({ request_put: put, request_delete_range: deletion }: Op): number =>
   (put?.key?.length ?? 0) + (put?.value?.length ?? 0) + (deletion?.key?.length ?? 0)
 
 async function writeAll(
@@ -126,7 +126,7 @@ async function untilWritten(destination: Connection, success: readonly Op[], tol
   }
 }
 
-const reasonOf = ({ compact_revision: compacted, cancel_reason: reason }: pb.WatchResponse): string =>
+export const reasonOf = ({ compact_revision: compacted, cancel_reason: reason }: pb.WatchResponse): string =>
   compacted > 0
     ? `the changes before revision ${compacted} have been compacted, so the mirror cannot continue; start it again`
     : `the server canceled the watch: ${reason === '' ? 'it gave no reason' : reason}`

@@ -162,7 +162,7 @@ function importsUpwards(file: SourceFile, order: readonly string[]): string[] {
 export function findCycles(files: readonly SourceFile[]): string[][] {
   const edges = new Map(
     files.map(file => [
-      file.path,
+      file.path.replace(/x$/, ''),
       importsOf(parse(file.path, file.text))
         .filter(one => !one.typeOnly && one.specifier.startsWith('.'))
         .map(one => posix.join(posix.dirname(file.path), one.specifier).replace(/\.js$/, '.ts')),

@@ -1,22 +1,23 @@
-import { generateKeyPairSync } from 'node:crypto'
-import { renameSync, writeFileSync } from 'node:fs'
+import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { kvorumAsEtcd, type Place } from '../process/places.js'
 import { skipWithoutEtcd, temporaryDirectory } from '../process/realEtcd.js'
-import { allThere, APP, clientOf, etcdOf, restored, ROOT, SOME, unnoticed } from '../process/replacement.js'
+import {
+  allThere,
+  APP,
+  clientOf,
+  etcdOf,
+  restored,
+  ROOT,
+  SOME,
+  stopEtcd,
+  unnoticed,
+  webTokens,
+} from '../process/replacement.js'
 import { steadyClients } from '../process/steadyClients.js'
 
 t.setTimeout(600_000)
-
-/** The flag for tokens that any server takes that has the same keys. */
-function webTokens(directory: string): string {
-  const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
-  const [pub, priv] = [join(directory, 'jwt.pub'), join(directory, 'jwt.key')]
-  writeFileSync(pub, publicKey.export({ type: 'spki', format: 'pem' }))
-  writeFileSync(priv, privateKey.export({ type: 'pkcs1', format: 'pem' }))
-  return `--auth-token=jwt,pub-key=${pub},priv-key=${priv},sign-method=RS256,ttl=10m`
-}
 
 /** The directory whose log ends at the highest term, and there at the last entry. */
 async function ahead(t: Test, places: readonly Place[], old: (place: Place) => string): Promise<string> {
@@ -40,7 +41,7 @@ t.test(
     writer.go()
     await writer.wrote(SOME)
 
-    await Promise.all(places.map(place => place.stop()))
+    await stopEtcd(places)
     const old = ({ dataDir }: Place): string => `${dataDir}.old`
     for (const place of places) renameSync(place.dataDir, old(place))
     const source = await ahead(t, places, old)

@@ -13,6 +13,14 @@ const TOKEN = 'the-token-of-the-test'
 const READY_WITHIN_MS = 180_000
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps'
 
+const CONTENT_TYPES = {
+  GET: 'application/json',
+  POST: 'application/json',
+  DELETE: 'application/json',
+  PATCH: 'application/merge-patch+json',
+}
+type Method = keyof typeof CONTENT_TYPES
+
 export interface Answer {
   readonly status: number
   readonly body: unknown
@@ -90,7 +98,28 @@ export class ApiServer {
     return this.#program.text
   }
 
-  ask(method: 'GET' | 'POST', path: string, body?: object): Promise<Answer> {
+  /** For programs that are clients of it. */
+  writeKubeconfig(path: string): void {
+    const cluster = {
+      server: `https://127.0.0.1:${this.#port}`,
+      'certificate-authority-data': this.#authority(),
+    }
+    const config = {
+      apiVersion: 'v1',
+      kind: 'Config',
+      clusters: [{ name: 'test', cluster }],
+      users: [{ name: 'admin', user: { token: TOKEN } }],
+      contexts: [{ name: 'test', context: { cluster: 'test', user: 'admin' } }],
+      'current-context': 'test',
+    }
+    writeFileSync(path, JSON.stringify(config), { mode: 0o600 })
+  }
+
+  #authority(): string {
+    return readFileSync(join(this.#directory, 'certificates/apiserver.crt')).toString('base64')
+  }
+
+  ask(method: Method, path: string, body?: object): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const sent = request(this.#options(method, path), response => {
         const chunks: Buffer[] = []
@@ -102,7 +131,11 @@ export class ApiServer {
         })
       })
       sent.on('error', reject)
-      sent.end(body === undefined ? undefined : JSON.stringify(body))
+      if (body === undefined) return void sent.end()
+      const text = Buffer.from(JSON.stringify(body))
+      // Node.js says it by itself, but not for DELETE.
+      sent.setHeader('content-length', text.length)
+      sent.end(text)
     })
   }
 
@@ -161,14 +194,14 @@ export class ApiServer {
     return { added, problems }
   }
 
-  #options(method: string, path: string): RequestOptions {
+  #options(method: Method, path: string): RequestOptions {
     return {
       method,
       path,
       host: '127.0.0.1',
       port: this.#port,
       ca: readFileSync(join(this.#directory, 'certificates/apiserver.crt')),
-      headers: { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' },
+      headers: { authorization: `Bearer ${TOKEN}`, 'content-type': CONTENT_TYPES[method] },
       agent: false,
     }
   }

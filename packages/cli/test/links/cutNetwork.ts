@@ -18,7 +18,9 @@ export class CutNetwork {
   readonly #servers: Server[] = []
   readonly #sockets = new Set<Socket>()
   readonly #cut = new Set<string>()
+  readonly #blocked = new Set<string>()
   readonly #flows = new Set<Flow>()
+  readonly #delays = new Map<string, number>()
   /** By member id in decimal digits; asked for when the members run. */
   nameOf: (id: string) => string | undefined = () => undefined
 
@@ -36,8 +38,19 @@ export class CutNetwork {
     this.#cut.add(`${from}>${to}`)
   }
 
+  /** Whether this link has held back any data since it was cut. */
+  hasBlocked(from: string, to: string): boolean {
+    return this.#blocked.has(`${from}>${to}`)
+  }
+
+  /** From now on, whatever goes from one to the other takes so many milliseconds at least. */
+  slow(from: string, to: string, ms: number): void {
+    this.#delays.set(`${from}>${to}`, ms)
+  }
+
   mend(): void {
     this.#cut.clear()
+    this.#blocked.clear()
     for (const flow of [...this.#flows]) flow.move()
   }
 
@@ -77,6 +90,7 @@ export class CutNetwork {
     const flow: Flow = {
       move: () => {
         if (this.#cut.has(link())) {
+          if (waiting.some(chunk => chunk.length > 0)) this.#blocked.add(link())
           source.pause()
           return
         }
@@ -89,14 +103,23 @@ export class CutNetwork {
       },
     }
     this.#flows.add(flow)
-    source.on('data', chunk => {
-      waiting.push(chunk)
-      flow.move()
-    })
-    source.once('close', () => {
-      ended = true
-      flow.move()
-    })
+    const arrives = (act: () => void): void => {
+      const ms = this.#delays.get(link()) ?? 0
+      if (ms === 0) act()
+      else setTimeout(act, ms)
+    }
+    source.on('data', chunk =>
+      arrives(() => {
+        waiting.push(chunk)
+        flow.move()
+      }),
+    )
+    source.once('close', () =>
+      arrives(() => {
+        ended = true
+        flow.move()
+      }),
+    )
     target.once('close', () => this.#flows.delete(flow))
     flow.move()
   }

@@ -2,11 +2,22 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 
 const HOST = '127.0.0.1'
 
-/** Addresses for one client, each in front of a server. Its connections can be broken while those of others go on. */
+/**
+ * Addresses for one client, each in front of a server. Its connections can be broken while those of others go on. `delayMs`: what
+ * goes either way takes so long at least.
+ */
 export class Doors {
+  /** Nothing gets through any more, and nobody is told. */
+  isSilent = false
   readonly endpoints: string[] = []
   readonly #servers: Server[] = []
   readonly #sockets = new Set<Socket>()
+
+  readonly #delayMs: number
+
+  constructor(delayMs = 0) {
+    this.#delayMs = delayMs
+  }
 
   async open(clientUrl: string): Promise<void> {
     const server = createServer(near => {
@@ -40,6 +51,13 @@ export class Doors {
       this.#sockets.delete(source)
       target.destroy()
     })
-    source.pipe(target)
+    source.on('data', chunk => {
+      if (this.#delayMs === 0) this.#pass(chunk, target)
+      else setTimeout(() => this.#pass(chunk, target), this.#delayMs)
+    })
+  }
+
+  #pass(chunk: Buffer, target: Socket): void {
+    if (!this.isSilent && target.writable) target.write(chunk)
   }
 }

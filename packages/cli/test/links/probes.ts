@@ -39,10 +39,11 @@ export class Probes {
 
   /** Until each has succeeded so many times more. */
   async progress(times: number): Promise<void> {
-    for (const probe of this.#probes) {
+    const progressed = this.#probes.map(probe => {
       const wanted = probe.successes + times
-      await holds(`${probe.kind} at ${probe.server.plan.name}`, () => probe.successes >= wanted)
-    }
+      return holds(`${probe.kind} at ${probe.server.plan.name}`, () => probe.successes >= wanted)
+    })
+    await Promise.all(progressed)
   }
 
   /** The longest time without success since the last call, by kind, in milliseconds. */

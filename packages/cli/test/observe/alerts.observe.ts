@@ -1,12 +1,13 @@
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import t, { type Test } from 'tap'
-import { connect, type KvorumClient } from '@kvorum/client'
+import t from 'tap'
+import { connect } from '@kvorum/client'
 import { startCutCluster } from '../links/cutCluster.js'
 import { Cluster } from '../process/cluster.js'
 import type { ServerProcess } from '../process/serverProcess.js'
+import { slowDisk } from '../process/slowDisk.js'
 import { holds } from '../process/until.js'
+import { load } from './load.js'
 import { Prometheus, RULES } from './prometheus.js'
 
 t.setTimeout(1_800_000)
@@ -17,51 +18,6 @@ t.test('promtool accepts the rules', async t => {
   const { status, stdout, stderr } = spawnSync('promtool', ['check', 'rules', RULES], { encoding: 'utf8' })
   t.equal(status, 0, stdout + stderr)
 })
-
-/** Writes until it is told to stop; failures are what these tests are about. */
-function load(t: Test, db: KvorumClient, bytes: number): () => void {
-  let isOver = false
-  const value = 'v'.repeat(bytes)
-  const writing = (async () => {
-    for (let at = 0; !isOver; at++)
-      await Promise.all(Array.from({ length: 8 }, (_, writer) => db.put(`${writer}/${at}`, value))).catch(
-        () => undefined,
-      )
-  })()
-  const stop = (): void => void (isOver = true)
-  t.teardown(() => {
-    stop()
-    return writing
-  })
-  return stop
-}
-
-/** Each write of the process to a file takes so much longer. */
-function slowDisk(t: Test, { pid }: ServerProcess, ms: number): () => Promise<void> {
-  const calls = 'pwrite64,pwritev'
-  const strace = spawn(
-    'strace',
-    [
-      '-f',
-      '-q',
-      '-p',
-      String(pid),
-      '-o',
-      '/dev/null',
-      '-e',
-      `trace=${calls}`,
-      '-e',
-      `inject=${calls}:delay_enter=${ms * 1_000}`,
-    ],
-    { stdio: 'ignore' },
-  )
-  const stop = async (): Promise<void> => {
-    const ended = once(strace, 'exit')
-    if (strace.kill('SIGINT')) await ended
-  }
-  t.teardown(stop)
-  return stop
-}
 
 t.test('every panel of the dashboard shows something, and each trouble has its alert', async t => {
   const { cluster, network } = await startCutCluster(t)

@@ -13,14 +13,27 @@ export const RULES = fileURLToPath(new URL('../../../../../deploy/observe/alerts
 
 interface Alert {
   readonly state: string
+  readonly value: string
   readonly labels: Readonly<Record<string, string>>
   readonly annotations: Readonly<Record<string, string>>
+}
+
+export interface Series {
+  readonly metric: Readonly<Record<string, string>>
+  readonly value: readonly [number, string]
+}
+
+export interface PrometheusOptions {
+  /** The rules of the project, unless told otherwise. */
+  readonly rules?: string
+  /** The name of the job, which is also the cluster's: dashboards choose by one or the other. */
+  readonly job?: string
 }
 
 /** A rule waits up to a minute, and looks two minutes back. */
 const FIRES_WITHIN_MS = 240_000
 
-/** The real one, which asks the members every second and knows the rules of the project. */
+/** The real one, which asks the members every second. */
 export class Prometheus {
   readonly #url: string
   readonly #child: ChildProcess
@@ -30,7 +43,12 @@ export class Prometheus {
     this.#child = child
   }
 
-  static async start(t: Test, directory: string, nodes: readonly ServerProcess[]): Promise<Prometheus> {
+  static async start(
+    t: Test,
+    directory: string,
+    nodes: readonly ServerProcess[],
+    { rules = RULES, job = 'kvorum' }: PrometheusOptions = {},
+  ): Promise<Prometheus> {
     const [port] = await freePorts(1)
     const config = join(directory, 'prometheus.yml')
     const targets = nodes.map(({ plan }) => new URL(plan.clientUrl).host)
@@ -38,8 +56,8 @@ export class Prometheus {
       config,
       stringify({
         global: { scrape_interval: '1s', evaluation_interval: '1s' },
-        rule_files: [RULES],
-        scrape_configs: [{ job_name: 'kvorum', static_configs: [{ targets }] }],
+        rule_files: [rules],
+        scrape_configs: [{ job_name: job, static_configs: [{ targets, labels: { cluster: job } }] }],
       }),
     )
     const child = spawn(
@@ -60,11 +78,9 @@ export class Prometheus {
     return prometheus
   }
 
-  async ask(query: string): Promise<readonly { readonly value: readonly [number, string] }[]> {
-    const { result } = (await this.#get(`query?query=${encodeURIComponent(query)}`)) as {
-      readonly result: readonly { readonly value: readonly [number, string] }[]
-    }
-    return result
+  async ask(query: string): Promise<readonly Series[]> {
+    const answer = await this.#get(`query?query=${encodeURIComponent(query)}`)
+    return (answer as { readonly result: readonly Series[] }).result
   }
 
   /** Until it fires of the member, or of the whole cluster. */

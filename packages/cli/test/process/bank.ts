@@ -1,5 +1,14 @@
-import { compare, connect, KvorumError, op, type Entry, type KvorumClient } from '@kvorum/client'
+import {
+  compare,
+  connect,
+  KvorumError,
+  op,
+  type Entry,
+  type Keyspace,
+  type KvorumClient,
+} from '@kvorum/client'
 import { DEADLINE_MS, holds, pause } from './until.js'
+import { below, type Sharing } from './workload.js'
 
 const ACCOUNT = 'account/'
 const RECEIPT = 'receipt/'
@@ -8,7 +17,7 @@ const ATTEMPT_MS = 2_000
 const PACE_MS = 5
 const BACK_OFF_MS = 40
 
-export interface BankOptions {
+export interface BankOptions extends Sharing {
   /** One account each: `account/<name>`. */
   readonly names: readonly string[]
   /** Transfers under way at a time; each worker leaves its receipts at `receipt/<worker>`. */
@@ -49,6 +58,7 @@ export class Bank {
   #conflicts = 0
   #repeated = 0
   #stopping = false
+  #aborted = false
 
   private constructor(endpoints: readonly string[], options: BankOptions) {
     this.#endpoints = endpoints
@@ -81,29 +91,29 @@ export class Bank {
     await holds(`${transfers} more transfers`, () => this.transfers >= wanted)
   }
 
-  async #connect(endpoints: readonly string[]): Promise<KvorumClient> {
+  async #connect(endpoints: readonly string[]): Promise<Keyspace> {
     const client = await connect({ endpoints, timeoutMs: ATTEMPT_MS, attemptTimeoutMs: ATTEMPT_MS })
     this.#clients.push(client)
-    return client
+    return below(client, this.#options.prefix)
   }
 
-  async #work(client: KvorumClient, worker: string): Promise<void> {
+  async #work(client: Keyspace, worker: string): Promise<void> {
     for (let number = 1; !this.#stopping; number++) {
       const receipt = `${worker}-${number}`
       const deadline = performance.now() + DEADLINE_MS
       while (!(await this.#attempt(client, worker, receipt))) {
-        if (performance.now() > deadline) {
+        if (this.#aborted || performance.now() > deadline) {
           this.#failed.push(receipt)
           return
         }
         await pause(BACK_OFF_MS)
       }
-      await pause(PACE_MS)
+      await pause(this.#options.paceMs ?? PACE_MS)
     }
   }
 
   /** Whether the transfer is known to have happened. */
-  async #attempt(client: KvorumClient, worker: string, receipt: string): Promise<boolean> {
+  async #attempt(client: Keyspace, worker: string, receipt: string): Promise<boolean> {
     try {
       const { entries, revision } = await client.range({ start: ACCOUNT, end: `${RECEIPT}~` })
       const found = new Map(entries.map(entry => [entry.name, entry]))
@@ -121,7 +131,7 @@ export class Bank {
     }
   }
 
-  async #transfer(client: KvorumClient, { worker, receipt, before, found }: Transfer): Promise<boolean> {
+  async #transfer(client: Keyspace, { worker, receipt, before, found }: Transfer): Promise<boolean> {
     const [from, to] = this.#anyTwo().map(name => found.get(ACCOUNT + name)!)
     const amount = Math.ceil((Number(from!.text()) * Math.random()) / 2)
     const { succeeded, revision } = await client.txn({
@@ -164,6 +174,13 @@ export class Bank {
     } catch (error) {
       watched.failure = error instanceof Error ? error.message : 'it ended'
     }
+  }
+
+  /** Stops without checking anything, even if the cluster is down. */
+  async abort(): Promise<void> {
+    this.#aborted = true
+    await Promise.all(this.#clients.map(client => client.close()))
+    await Promise.all(this.#workers)
   }
 
   /** Ends the transfers, waits for the watches to see the last one, and looks at everything. */

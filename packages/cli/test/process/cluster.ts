@@ -32,10 +32,12 @@ export class Cluster {
   readonly directory: string
   readonly nodes: ServerProcess[]
   readonly #siblings: ServerProcess[] = []
+  readonly #between: ClusterOptions['between']
 
-  private constructor(directory: string, nodes: ServerProcess[]) {
+  private constructor(directory: string, nodes: ServerProcess[], between?: ClusterOptions['between']) {
     this.directory = directory
     this.nodes = nodes
+    this.#between = between
   }
 
   /** Not started yet. */
@@ -45,6 +47,7 @@ export class Cluster {
     const cluster = new Cluster(
       directory,
       plans.map(plan => new ServerProcess(plan)),
+      options.between,
     )
     t.teardown(() => cluster.#close(t, options.ended))
     return cluster
@@ -127,9 +130,11 @@ export class Cluster {
     node: ServerProcess | null = null,
     more: readonly string[] = [],
   ): Promise<Newcomer> {
-    const [clientPort, freePort] = await freePorts(2)
+    const [clientPort, known, behind] = (await freePorts(3)) as [number, number, number]
     const clientUrl = node?.plan.clientUrl ?? `http://${HOST}:${clientPort}`
-    const peerUrl = node === null ? `http://${HOST}:${freePort}` : peerUrlOf(node)
+    const peerUrl = node === null ? `http://${HOST}:${known}` : peerUrlOf(node)
+    const isBehind = node === null && this.#between !== undefined
+    if (isBehind) await this.#between!(name, known, behind)
     const dataDir = join(this.directory, name)
     const initial = [
       ...this.nodes.filter(other => other !== node).map(other => `${other.plan.name}=${peerUrlOf(other)}`),
@@ -139,7 +144,8 @@ export class Cluster {
       `--name=${name}`,
       `--data-dir=${dataDir}`,
       `--listen-client-urls=${clientUrl}`,
-      `--listen-peer-urls=${peerUrl}`,
+      `--listen-peer-urls=${isBehind ? `http://${HOST}:${behind}` : peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
       `--initial-cluster=${initial.join()}`,
       '--initial-cluster-state=existing',
       '--heartbeat-interval=50',
@@ -175,8 +181,9 @@ export interface Newcomer {
   readonly peerUrl: string
 }
 
+/** Where the others reach it. */
 export const peerUrlOf = ({ plan }: ServerProcess): string =>
-  plan.flags.find(flag => flag.startsWith('--listen-peer-urls='))!.split('=')[1]!
+  plan.flags.find(flag => flag.startsWith('--initial-advertise-peer-urls='))!.split('=')[1]!
 
 export async function planServers(directory: string, options: ClusterOptions): Promise<ServerPlan[]> {
   const names = Array.from({ length: options.nodes ?? 3 }, (_, i) => `n${i + 1}`)

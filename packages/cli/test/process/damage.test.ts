@@ -1,8 +1,10 @@
-import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { KvorumClient } from '@kvorum/client'
 import t from 'tap'
 import { Cluster } from './cluster.js'
+import { damage, segmentOf, stateFiles } from './damaging.js'
+import { kvorum } from './realEtcd.js'
 import type { ServerProcess } from './serverProcess.js'
 import { holds } from './until.js'
 
@@ -11,22 +13,6 @@ import { holds } from './until.js'
 t.setTimeout(600_000)
 
 const KEYS = 400
-
-const stateOf = ({ plan }: ServerProcess): string => join(plan.dataDir, 'store-0', 'state')
-const segmentOf = ({ plan }: ServerProcess): string =>
-  join(plan.dataDir, 'store-0', 'log', '0000000000000001.wal')
-const filesIn = (directory: string, pattern: RegExp): string[] =>
-  readdirSync(directory)
-    .filter(name => pattern.test(name))
-    .map(name => join(directory, name))
-
-/** Changes a byte out of `every`, from an offset on; a negative `to` counts from the end. */
-function damage(file: string, from: number, to: number, every: number): void {
-  const bytes = readFileSync(file)
-  const end = to < 0 ? bytes.length + to : Math.min(to, bytes.length)
-  for (let at = from; at < end; at += every) bytes[at]! ^= 0x55
-  writeFileSync(file, bytes)
-}
 
 const keysAt = async (node: ServerProcess): Promise<number> => {
   const client = new KvorumClient({ endpoints: node.plan.clientUrl, timeoutMs: 20_000 })
@@ -58,7 +44,10 @@ t.test('a member whose files were damaged is whole again', async t => {
   }
 
   await node.stop('SIGTERM')
-  for (const file of filesIn(stateOf(node), /^MANIFEST/)) damage(file, 0, Infinity, 1)
+  const check = ['check', `--data-dir=${node.plan.dataDir}`]
+  t.match(await kvorum(...check), { status: 0, stdout: /^No damage found/ })
+  for (const file of stateFiles(node, /^MANIFEST/)) damage(file, 0, Infinity, 1)
+  t.match(await kvorum(...check), { status: 1, stdout: /^The state store is damaged/ })
   let from = node.log.length
   node.start()
   await node.logged(/The state store is damaged\. A new one is built/, from)
@@ -68,14 +57,11 @@ t.test('a member whose files were damaged is whole again', async t => {
   await node.stop('SIGTERM')
   node.start()
   await node.healthy()
-  await node.stop('SIGTERM')
-  const tables = filesIn(stateOf(node), /\.ldb$/)
+  const tables = stateFiles(node, /\.ldb$/)
   t.ok(tables.length > 0, 'there are tables')
-  // Its first rows can be read: the start goes well, and a read finds it.
-  for (const file of tables) damage(file, 10_000, -10_000, 97)
+  // While it runs: a read finds it.
   from = node.log.length
-  node.start()
-  await node.healthy()
+  for (const file of tables) damage(file, 10_000, -10_000, 97)
   const read = keysAt(node)
   await node.logged(/this server stops and starts again/, from)
   await read
@@ -90,12 +76,18 @@ t.test('a member whose files were damaged is whole again', async t => {
   await node.healthy()
   t.equal(await keysAt(node), KEYS)
 
+  const asked = [`--endpoints=${node.plan.clientUrl}`, '--command-timeout=60s', '--dial-timeout=60s']
+  t.match(await kvorum('check', ...asked), { status: 0, stdout: /intact and the same on n1, n2, n3/ })
+  t.match(await kvorum('doctor', ...asked), { stdout: /found damaged data on its disk/ })
+  t.match(await node.get('/metrics'), { body: /^kvorum_damage_last_timestamp_seconds [1-9]/m })
+
   // The newest entry is lost: it may have acknowledged others behind it.
   await client.put('newest', 'newest'.padEnd(300, '.'))
   await holds('it to have the newest key', async () => (await keysAt(node)) === KEYS + 1)
   await node.stop('SIGTERM')
   const newest = readFileSync(segmentOf(node)).lastIndexOf('newest....')
   damage(segmentOf(node), newest, newest + 1, 1)
+  t.match(await kvorum(...check), { status: 1, stdout: /^The log file 0+1\.wal is damaged at byte \d+/ })
   from = node.log.length
   node.start()
   await node.logged(/neither votes nor answers.*kvorum member replace [0-9a-f]+ --endpoints=URL/, from)

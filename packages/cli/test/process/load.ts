@@ -1,9 +1,9 @@
-import { connect, KvorumClient, KvorumError, type WatchBatch } from '@kvorum/client'
+import { connect, KvorumClient, KvorumError, type Keyspace, type WatchBatch } from '@kvorum/client'
 import { Recorder, type KvHistory, type KvRequest, type KvResult } from '@kvorum/sim'
 import type { Cluster } from './cluster.js'
 import type { ServerProcess } from './serverProcess.js'
 import { DEADLINE_MS, holds, pause } from './until.js'
-import { deleteStep, KEYS, putStep, readStep, swapStep, type Step } from './workload.js'
+import { below, deleteStep, KEYS, putStep, readStep, swapStep, type Sharing, type Step } from './workload.js'
 
 /** Of one call; a call to a process that is paused ends with it. */
 const CALL_MS = 4_000
@@ -29,6 +29,7 @@ export interface Watched {
 export class Load {
   readonly watched: Watched[] = []
   readonly #cluster: Cluster
+  readonly #sharing: Sharing
   readonly #recorder = new Recorder<KvRequest, KvResult>(() => performance.now())
   readonly #clients: KvorumClient[] = []
   readonly #workers: Promise<void>[] = []
@@ -40,12 +41,13 @@ export class Load {
   #nextClient = 0
   #values = 0
 
-  private constructor(cluster: Cluster) {
+  private constructor(cluster: Cluster, sharing: Sharing) {
+    this.#sharing = sharing
     this.#cluster = cluster
   }
 
-  static async start(cluster: Cluster): Promise<Load> {
-    const load = new Load(cluster)
+  static async start(cluster: Cluster, sharing: Sharing = {}): Promise<Load> {
+    const load = new Load(cluster, sharing)
     await load.#begin()
     return load
   }
@@ -66,7 +68,7 @@ export class Load {
     endpoints: readonly string[],
     timeoutMs = CALL_MS,
     attemptTimeoutMs = ATTEMPT_MS,
-  ): Promise<KvorumClient> {
+  ): Promise<Keyspace> {
     const client = await connect({
       endpoints,
       timeoutMs,
@@ -74,10 +76,10 @@ export class Load {
       connectTimeoutMs: ATTEMPT_MS,
     })
     this.#clients.push(client)
-    return client
+    return below(client, this.#sharing.prefix)
   }
 
-  #watch(client: KvorumClient, name: string): void {
+  #watch(client: Keyspace, name: string): void {
     const watched: Watched = { name, batches: [], failure: null }
     this.watched.push(watched)
     const run = async (): Promise<void> => {
@@ -164,11 +166,7 @@ export class Load {
     await Promise.all([...this.#workers, ...this.#watches])
   }
 
-  async #work(
-    client: KvorumClient,
-    name: string,
-    steps: Iterator<Step, never, KvResult | null>,
-  ): Promise<void> {
+  async #work(client: Keyspace, name: string, steps: Iterator<Step, never, KvResult | null>): Promise<void> {
     let id = this.#nextClient++
     let last: KvResult | null = null
     while (!this.#stopping) {
@@ -176,13 +174,13 @@ export class Load {
       const { result, certain } = await this.#send(client, name, id, step)
       if (!certain) id = this.#nextClient++
       last = result
-      await pause(result === null ? BACK_OFF_MS : PACE_MS)
+      await pause(result === null ? BACK_OFF_MS : (this.#sharing.paceMs ?? PACE_MS))
     }
   }
 
   /** `certain`: whether it happened is known. */
   async #send(
-    client: KvorumClient,
+    client: Keyspace,
     name: string,
     id: number,
     step: Step,

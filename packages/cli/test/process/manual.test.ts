@@ -13,6 +13,7 @@ const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url))
 const PAGES = [
   'docs/start.md',
   'docs/sharding.md',
+  'docs/services.md',
   ...readdirSync(join(ROOT, 'docs/operate'))
     .sort()
     .map(name => `docs/operate/${name}`),

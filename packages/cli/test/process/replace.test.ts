@@ -4,7 +4,18 @@ import t, { type Test } from 'tap'
 import { etcdContentsOf } from './contents.js'
 import { kvorumAsEtcd, type Place } from './places.js'
 import { etcdctl, kvorum, skipWithoutEtcd, succeeds, temporaryDirectory } from './realEtcd.js'
-import { allThere, APP, clientOf, clusterOf, etcdOf, restored, ROOT, SOME, unnoticed } from './replacement.js'
+import {
+  allThere,
+  APP,
+  clientOf,
+  clusterOf,
+  etcdOf,
+  restored,
+  ROOT,
+  SOME,
+  stopEtcd,
+  unnoticed,
+} from './replacement.js'
 import { steadyClients } from './steadyClients.js'
 import { holds } from './until.js'
 
@@ -25,7 +36,7 @@ async function replaceData(t: Test, place: Place, file: string, revision: number
   t.match(said, `(revision ${revision}, `, 'and the restore says the same')
 }
 
-/** The steps are those of docs/operating.md, "Replacing a cluster of etcd". */
+/** The steps are those of docs/operate/from-etcd.md. */
 t.test('a cluster of etcd becomes one of kvorum', { skip: skipWithoutEtcd }, async t => {
   const directory = temporaryDirectory(t)
   const { places, endpoints, compacted } = await etcdOf(t, directory)
@@ -40,7 +51,10 @@ t.test('a cluster of etcd becomes one of kvorum', { skip: skipWithoutEtcd }, asy
   const save = etcdctl(endpoints[0]!, `--user=${ROOT.username}:${ROOT.password}`, 'snapshot', 'save', file)
   await succeeds(t, save, 'etcdctl snapshot save')
   const before = { contents: await etcdContentsOf(root, compacted), cluster: await clusterOf(root) }
-  await Promise.all(places.map(place => place.stop()))
+  // This makes etcd write its database file, whose revision is compared below.
+  for (const endpoint of endpoints)
+    await clientOf(t, [endpoint], ROOT).call('etcdserverpb.Maintenance/Defragment', {})
+  await stopEtcd(places)
   const renewed = renewals()
   const revision = await revisionIn(t, file)
   await Promise.all(places.map(place => replaceData(t, place, file, revision)))

@@ -1,3 +1,6 @@
+import { generateKeyPairSync } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Test } from 'tap'
 import { RawClient } from '@kvorum/client'
 import { leaseId } from '@kvorum/model'
@@ -59,6 +62,13 @@ export async function etcdOf(t: Test, directory: string, more: readonly string[]
   return { places, endpoints, compacted }
 }
 
+/**
+ * All in the same moment. After SIGTERM a leader may go on alone for seven seconds, looking for a successor, and it cancels the
+ * watches of etcdctl meanwhile.
+ */
+export const stopEtcd = (places: readonly Place[]): Promise<unknown> =>
+  Promise.all(places.map(place => place.stop('SIGKILL')))
+
 const RESTORE_FLAGS = [
   'name',
   'data-dir',
@@ -103,4 +113,13 @@ export async function unnoticed(t: Test, { writer, watched, sessions, lost }: Cl
   t.same(lost, [], 'no watch ended')
   for (const [name, session] of Object.entries(sessions))
     t.equal(session.status, null, `${name} goes on: ${session.text}`)
+}
+
+/** The flag for tokens that any server takes that has the same keys. */
+export function webTokens(directory: string): string {
+  const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
+  const [pub, priv] = [join(directory, 'jwt.pub'), join(directory, 'jwt.key')]
+  writeFileSync(pub, publicKey.export({ type: 'spki', format: 'pem' }))
+  writeFileSync(priv, privateKey.export({ type: 'pkcs1', format: 'pem' }))
+  return `--auth-token=jwt,pub-key=${pub},priv-key=${priv},sign-method=RS256,ttl=10m`
 }

@@ -4,6 +4,7 @@ import { loadConfig, restoreSnapshot } from '@kvorum/server'
 import t, { type Test } from 'tap'
 import { Cluster } from './cluster.js'
 import { kvorum, succeeds, temporaryDirectory, type Ran } from './realEtcd.js'
+import { restoreSettings } from './restoreSettings.js'
 import type { ServerProcess } from './serverProcess.js'
 import { until } from './until.js'
 
@@ -11,20 +12,16 @@ t.setTimeout(300_000)
 
 const FLAGS = ['--replicas=3']
 
-function settings({ plan }: ServerProcess): string[] {
-  const value = (name: string): string =>
-    plan.flags.find(flag => flag.startsWith(`--${name}=`))!.slice(name.length + 3)
-  const taken = ['name', 'data-dir', 'initial-cluster', 'initial-cluster-token']
-  const flags = taken.map(name => `--${name}=${value(name)}`)
-  return [...flags, `--initial-advertise-peer-urls=${value('listen-peer-urls')}`]
-}
-
 const restore = (node: ServerProcess, file: string): Promise<Ran> =>
-  kvorum('snapshot', 'restore', file, ...settings(node), ...FLAGS)
+  kvorum('snapshot', 'restore', file, ...restoreSettings(node), ...FLAGS)
 
 /** The same without a process of its own. */
 async function restoreHere(node: ServerProcess, file: string): Promise<void> {
-  const loaded = loadConfig({ argv: [...settings(node), ...FLAGS], environment: {}, readFile: () => '' })
+  const loaded = loadConfig({
+    argv: [...restoreSettings(node), ...FLAGS],
+    environment: {},
+    readFile: () => '',
+  })
   if (loaded.kind !== 'run') throw new Error('the settings are right')
   await restoreSnapshot({ file, config: loaded.config, skipHashCheck: false, bumpRevision: 0 })
 }

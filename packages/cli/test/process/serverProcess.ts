@@ -13,6 +13,8 @@ export interface ServerPlan {
   readonly secureUrl: string | null
   readonly dataDir: string
   readonly logFile: string
+  /** A command that starts it elsewhere, such as in another network namespace, by taking its own place. */
+  readonly within?: readonly string[]
   /** Of `kvorum server`. */
   readonly flags: readonly string[]
 }
@@ -51,7 +53,8 @@ export class ServerProcess {
     const log = openSync(this.plan.logFile, 'a')
     // A test runner loads things into every Node process by way of NODE_OPTIONS.
     const argv = ['-u', 'NODE_OPTIONS', process.execPath, program, 'server', ...this.plan.flags, ...flags]
-    const child = spawn('/usr/bin/env', argv, {
+    const [first, ...more] = [...(this.plan.within ?? []), '/usr/bin/env', ...argv]
+    const child = spawn(first!, more, {
       stdio: ['ignore', log, log],
       env,
       ...(uid === undefined ? {} : { uid, gid: uid }),

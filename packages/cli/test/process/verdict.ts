@@ -5,7 +5,7 @@ import type { Test } from 'tap'
 import type { Cluster } from './cluster.js'
 import type { Load } from './load.js'
 import { holds } from './until.js'
-import { keyValueOf } from './workload.js'
+import { below, keyValueOf } from './workload.js'
 
 /** Anomalies in a report: the first ones say what happened. */
 const SHOWN_MAX = 5
@@ -41,16 +41,23 @@ async function compareNodes(t: Test, cluster: Cluster, revision: number): Promis
   return first!.truth
 }
 
+interface View {
+  readonly truth: Truth
+  readonly history: readonly string[]
+  readonly keys: readonly string[]
+}
+
 /** One node's own copy: its keys as of `revision`, and everything that ever happened to them. */
-async function viewOf(endpoint: string, revision: number) {
+export async function viewOf(endpoint: string, revision: number, prefix = ''): Promise<View> {
   const client = new KvorumClient({ endpoints: endpoint })
+  const db = below(client, prefix)
   try {
     const batches: WatchBatch[] = []
-    for await (const batch of client.watch({ all: true }, { from: 1, progress: true }).batches()) {
+    for await (const batch of db.watch({ all: true }, { from: 1, progress: true }).batches()) {
       batches.push(batch)
       if (batch.revision >= revision) break
     }
-    const { entries } = await client.range({ all: true }, { revision, serializable: true })
+    const { entries } = await db.range({ all: true }, { revision, serializable: true })
     const changes = upTo(batches, revision)
     const truth = new Truth()
     for (const change of changes) truth.append(change)
@@ -64,7 +71,7 @@ async function viewOf(endpoint: string, revision: number) {
   }
 }
 
-const upTo = (batches: readonly WatchBatch[], revision: number): RevisionEvents[] =>
+export const upTo = (batches: readonly WatchBatch[], revision: number): RevisionEvents[] =>
   batches
     .filter(batch => batch.events.length > 0 && batch.revision <= revision)
     .map(batch => ({ revision: batch.revision, events: batch.events.map(eventOf) }))
@@ -75,7 +82,7 @@ const eventOf = ({ kind, entry }: WatchBatch['events'][number]): WatchEvent => (
   prev: null,
 })
 
-const linesOf = (changes: readonly RevisionEvents[]): string[] =>
+export const linesOf = (changes: readonly RevisionEvents[]): string[] =>
   changes.map(({ revision, events }) => `${revision}: ${events.map(eventText).join('; ')}`)
 
 async function compareWatches(t: Test, load: Load, revision: number, truth: Truth): Promise<void> {

@@ -1,11 +1,4 @@
-import {
-  compare,
-  op,
-  type Entry,
-  type KvorumClient,
-  type Operation,
-  type OperationResult,
-} from '@kvorum/client'
+import { compare, op, type Entry, type Keyspace, type Operation, type OperationResult } from '@kvorum/client'
 import {
   ALL_KEYS,
   leaseId,
@@ -23,8 +16,20 @@ import type { KvRequest, KvResult } from '@kvorum/sim'
 /** A request as the checkers know it, and the way to send it. */
 export interface Step {
   readonly request: KvRequest
-  send(client: KvorumClient): Promise<KvResult>
+  send(client: Keyspace): Promise<KvResult>
 }
+
+/** For a workload that shares its cluster with others. */
+export interface Sharing {
+  /** It uses only the keys below this. */
+  readonly prefix?: string
+  /** The pause between two calls of one worker. */
+  readonly paceMs?: number
+}
+
+/** The keys below `prefix`; all keys if it is empty. */
+export const below = (client: Keyspace, prefix = ''): Keyspace =>
+  prefix === '' ? client : client.namespace(prefix)
 
 /** Writers meet on few keys, so that their order matters. */
 export const KEYS = Array.from({ length: 8 }, (_, i) => `key-${i}`)

@@ -1,28 +1,57 @@
-import { concatBytes, utf8 } from '@kvorum/model'
+import {
+  concatBytes,
+  decodeInstance,
+  encodeInstance,
+  fromUtf8,
+  instanceProblem,
+  LIMITS,
+  SERVICE_NAME,
+  SERVICES,
+  utf8,
+  wholeCheck,
+  withHealthOf,
+  type ServiceCheck,
+  type ServiceInstance,
+} from '@kvorum/model'
 import { backoffMs } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
-import type { Entry } from '../entry.js'
-import { KvorumError } from '../error.js'
+import { invalid, KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { checkNames } from '../optionNames.js'
+import { compare, op } from '../txn.js'
+import type { Instance } from './instances.js'
 import { again, folderOf, leaseFor } from './place.js'
-import { viewOf, type ViewOptions } from './view.js'
 
-/** One server of a service. */
-export interface Instance {
-  /** host:port, or any other address that its clients understand. */
-  readonly address: string
-  /** Any JSON value. */
-  readonly metadata?: unknown
+/** Seconds, and how many checks in a row have to fail. */
+interface CheckTimes {
+  /** From one check to the next. Default: 10. */
+  readonly interval?: number
+  /** Without an answer a check has failed. Default: 2. */
+  readonly timeout?: number
+  /** So many failed checks in a row make a server unhealthy. Default: 3. */
+  readonly failures?: number
 }
+
+/** How the cluster looks whether a server answers: it connects to it, or sends a GET. */
+export type CheckOptions =
+  | ({ readonly kind: 'tcp' } & CheckTimes)
+  | ({
+      readonly kind: 'http'
+      /** Default: `/`. */
+      readonly path?: string
+      /** The expected status. Default: any from 200 to 299. */
+      readonly status?: number
+    } & CheckTimes)
 
 export interface RegisterOptions {
   /** Distinguishes instances at the same address. Default: a new id. */
   readonly id?: string
   /** Seconds after which the instance is removed if this process is gone. Default: 10. */
   readonly ttl?: number
+  /** The server counts as healthy only while it passes. The name of the service then has to be one for DNS. */
+  readonly check?: CheckOptions
 }
 
 const TTL_DEFAULT = 10
@@ -36,17 +65,24 @@ export class Registration {
   readonly #db: Keyspace
   readonly #key: Uint8Array
   readonly #ttl: number
+  readonly #check: ServiceCheck | undefined
   readonly #closing = new AbortController()
   #instance: Instance
   #lease: Lease | null = null
   #running: Promise<void> | null = null
 
   /** @internal */
-  constructor(db: Keyspace, key: Uint8Array, instance: Instance, ttl: number) {
+  constructor(
+    db: Keyspace,
+    key: Uint8Array,
+    instance: Instance,
+    { ttl = TTL_DEFAULT, check }: { readonly ttl?: number; readonly check?: ServiceCheck | undefined },
+  ) {
     this.#db = db
     this.#key = key
     this.#instance = instance
     this.#ttl = ttl
+    this.#check = check
   }
 
   /** @internal */
@@ -58,6 +94,7 @@ export class Registration {
 
   /** Replaces the data of the instance. */
   async update(instance: Instance): Promise<void> {
+    instanceFor(instance, this.#check)
     this.#instance = instance
     if (this.#lease !== null) await this.#put(this.#lease)
   }
@@ -84,9 +121,31 @@ export class Registration {
   }
 
   async #put(lease: Lease): Promise<void> {
-    const { address, metadata = null } = this.#instance
-    const value = JSON.stringify({ Op: 0, Addr: address, Metadata: metadata })
-    await again(this.#db, () => this.#db.put(this.#key, value, { lease }), this.#closing.signal)
+    const closing = this.#closing.signal
+    const instance = instanceFor(this.#instance, this.#check)
+    if (this.#check === undefined) {
+      const value = encodeInstance(instance)
+      await again(this.#db, () => this.#db.put(this.#key, value, { lease }), closing)
+      return
+    }
+    await again(this.#db, () => this.#putChecked(instance, lease), closing)
+  }
+
+  /** What the cluster has found out stays with it, also where that changes at the same time. */
+  async #putChecked(instance: ServiceInstance, lease: Lease): Promise<void> {
+    for (let isDone = false; !isDone;) {
+      const found = await this.#db.get(this.#key)
+      const value = encodeInstance(
+        withHealthOf(instance, found === null ? null : decodeInstance(found.value)),
+      )
+      const isStill =
+        found === null ? compare.missing(this.#key) : compare.mod({ key: this.#key }, '=', found.modRevision)
+      const { succeeded } = await this.#db.txn({
+        compares: [isStill],
+        success: [op.put(this.#key, value, { lease })],
+      })
+      isDone = succeeded
+    }
   }
 
   async #keep(): Promise<void> {
@@ -115,33 +174,44 @@ const aborted = (signal: AbortSignal): Promise<void> =>
     else signal.addEventListener('abort', () => resolve(), { once: true })
   })
 
-export function register(
+export async function register(
   db: Keyspace,
   service: Bytes,
   instance: Instance,
-  options: RegisterOptions,
+  { isPart, ...options }: RegisterOptions & { readonly isPart: boolean },
 ): Promise<Registration> {
   checkNames('register', options)
-  const key = concatBytes(folderOf('the name of a service', service), utf8(options.id ?? newId(db.clock)))
-  return new Registration(db, key, instance, options.ttl ?? TTL_DEFAULT).begin()
+  const check = options.check === undefined ? undefined : wholeCheck(options.check)
+  instanceFor(instance, check)
+  const folder = folderOf('the name of a service', service)
+  const id = utf8(options.id ?? newId(db.clock))
+  const { ttl } = options
+  const about = { ...(ttl !== undefined && { ttl }), check }
+  if (check === undefined) return new Registration(db, concatBytes(folder, id), instance, about).begin()
+  if (isPart)
+    throw invalid('a server with a check cannot be registered in a namespace: the cluster would not find it')
+  if (!SERVICE_NAME.test(fromUtf8(folder).slice(0, -1)))
+    throw invalid('with a check, the name of a service must be 1 to 63 small letters, digits and hyphens')
+  return new Registration(db, concatBytes(utf8(SERVICES), folder, id), instance, about).begin()
 }
 
-/** All instances, and again after every change. Keys that others have put there and that say nothing of one are left out. */
-export async function* instancesOf(
-  db: Keyspace,
-  service: Bytes,
-  options: ViewOptions,
-): AsyncGenerator<readonly Instance[], void, undefined> {
-  const prefix = folderOf('the name of a service', service)
-  for await (const entries of viewOf(db, { prefix }, options))
-    yield entries.map(instanceOf).filter(instance => instance !== null)
-}
-
-function instanceOf(entry: Entry): Instance | null {
-  try {
-    const { Addr: address, Metadata: metadata } = entry.json() as { Addr?: unknown; Metadata?: unknown }
-    return typeof address === 'string' ? { address, ...(metadata == null ? {} : { metadata }) } : null
-  } catch {
-    return null
+/** As it is stored. Throws where it makes no sense. */
+function instanceFor(
+  { address, metadata, weight, zone, tags }: Instance,
+  check: ServiceCheck | undefined,
+): ServiceInstance {
+  const instance = {
+    address,
+    metadata,
+    ...(weight !== undefined && { weight }),
+    ...(zone !== undefined && { zone }),
+    ...(tags !== undefined && { tags }),
+    ...(check !== undefined && { check }),
   }
+  const isLarge = check !== undefined && encodeInstance(instance).length > LIMITS.serviceBytesMax
+  const problem = isLarge
+    ? `with a check it can have ${LIMITS.serviceBytesMax} bytes`
+    : instanceProblem(instance)
+  if (problem !== null) throw invalid(`a server cannot be registered: ${problem}`)
+  return instance
 }

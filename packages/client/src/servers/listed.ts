@@ -6,8 +6,8 @@ import { SERVERS_MAX, type Found } from './srv.js'
 const EVERYWHERE = /^(?:0\.0\.0\.0|\[::\]):/
 
 /**
- * Where the members say that they serve clients, one address of each. Learners and members that have not started serve nobody. Who
- * speaks TLS goes on doing so, and who does not has nothing to do it with.
+ * Where the members say that they serve clients, one address of each. Members that have not started serve nobody. Who speaks TLS
+ * goes on doing so, and who does not has nothing to do it with.
  */
 export const listedIn = (
   members: readonly pb.Member[],
@@ -15,14 +15,13 @@ export const listedIn = (
   isKnown: (address: string) => boolean,
 ): readonly Found[] =>
   members
-    .filter(({ name, isLearner }) => name !== '' && !isLearner)
-    .map(({ clientURLs }) => {
+    .filter(({ name }) => name !== '')
+    .flatMap(({ clientURLs, isLearner }) => {
       const usable = clientURLs.filter(url => isUsable(url, isSecure))
-      return usable.find(url => isKnown(parseEndpoint(url).target)) ?? usable[0]
+      const endpoint = usable.find(url => isKnown(parseEndpoint(url).target)) ?? usable[0]
+      return endpoint === undefined ? [] : [{ endpoint, weight: null, isLearner }]
     })
-    .filter(endpoint => endpoint !== undefined)
     .slice(0, SERVERS_MAX)
-    .map(endpoint => ({ endpoint, weight: null }))
 
 function isUsable(url: string, isSecure: boolean): boolean {
   try {

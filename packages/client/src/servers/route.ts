@@ -10,6 +10,8 @@ export class Route {
   suits: Suits | null = null
   /** Servers that are left out as long as there are others. */
   isUnfit: ((target: Target) => boolean) | null = null
+  /** Learners answer it, too. */
+  mayBeOld = false
   /** Sent beside the request. */
   headers: Readonly<Record<string, string>> | null = null
   /** Whom the last attempt went to. */

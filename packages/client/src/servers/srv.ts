@@ -15,6 +15,8 @@ export interface Found {
   readonly endpoint: string
   /** Null: nothing was said of it. */
   readonly weight: number | null
+  /** Absent: nobody has said. */
+  readonly isLearner?: boolean
 }
 
 /**

@@ -8,6 +8,9 @@ const OUT_MAX_MS = 10_000
 /** A server that owes answers and has given none for so long is stalled, or cut off. */
 const SILENT_MS = 1_000
 
+/** A learner may have been promoted since: then it gets a call, which goes elsewhere if it was not. */
+const LEARNER_MS = 60_000
+
 /** How much one call changes what is known of a server's latency. */
 const SMOOTHING = 0.2
 
@@ -19,6 +22,7 @@ export class Standing {
   /** Left out until then, and from then on until it has answered a probe; null: it is not left out. */
   #outUntil: number | null = null
   #isProbed = false
+  #learnerUntil = -Infinity
   #failedAt = -Infinity
   #unanswered = 0
   /** When it answered last, or the oldest of the calls was sent that it has not answered since. */
@@ -32,6 +36,15 @@ export class Standing {
   /** Others should be asked, as long as there are any. */
   get avoided(): boolean {
     return this.#outUntil !== null || this.#isSilent
+  }
+
+  /** It answers only reads that may be old. */
+  get isLearner(): boolean {
+    return this.#clock.now() < this.#learnerUntil
+  }
+
+  set isLearner(is: boolean) {
+    this.#learnerUntil = is ? this.#clock.now() + LEARNER_MS : -Infinity
   }
 
   /** Time to find out whether it is well: it was left out for long enough, or owes answers, which some calls take long for. */

@@ -267,6 +267,9 @@ function* carryOut(
       return applyReclaim(entry.machine, command)
     case 'endDense':
     case 'split':
+    case 'freeze':
+    case 'absorb':
+    case 'widenSessions':
     case 'prepare':
     case 'decide':
     case 'end':

@@ -76,7 +76,7 @@ export function putAtOnce(
   const old = row === null ? null : readReplaced(row)
   if (mayBeLong(machine, put, old)) return null
 
-  const revision = machine.revision + 1
+  const revision = put.stamp ?? machine.revision + 1
   const create = old?.create ?? revision
   const version = (old?.version ?? 0) + 1
   block[valueAt + SEAL_BYTES] = 0
@@ -100,11 +100,12 @@ const NOTHING_SEEN: readonly WatchEvent[] = []
 function isAllowed(
   machine: Machine,
   index: Index,
-  { data, authRevision, keyStart, keyEnd }: PlainPut,
+  { data, authRevision, stamp, keyStart, keyEnd }: PlainPut,
 ): boolean {
   const { range } = machine
   return (
     machine.applied + 1 === index &&
+    (stamp === null || stamp > machine.revision) &&
     machine.applying === 0 &&
     !machine.installing &&
     passesFence(machine.authFence, authRevision) &&

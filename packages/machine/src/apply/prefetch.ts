@@ -18,7 +18,7 @@ import {
 import { attachmentScan } from '../leases/attachments.js'
 import { firstScan } from '../reads/visible.js'
 import { currentRow } from '../rows/currentRow.js'
-import { type Overlay, overlayKeep } from '../rows/overlay.js'
+import { type Overlay, overlayGet, overlayKeep } from '../rows/overlay.js'
 import { attachmentRows, currentKey, TABLES } from '../rows/rowKeys.js'
 import { checkSeal } from '../rows/seal.js'
 import { NO_NEED, type Step } from '../rows/step.js'
@@ -46,12 +46,20 @@ export function prefetch(machine: Machine, command: ShardCommand): StoreNeed {
     case 'endDense':
     case 'nextLevel':
     case 'split':
+    case 'freeze':
+    case 'absorb':
+    case 'widenSessions':
     case 'decide':
     case 'end':
     case 'forget':
       return NO_NEED
   }
 }
+
+export const notInMemory = (overlay: Overlay, { gets, scans }: StoreNeed): StoreNeed => ({
+  gets: gets.filter(key => overlayGet(overlay, key) === undefined),
+  scans,
+})
 
 /** The same for a put that may be carried out at once: nothing, where its key is in memory. */
 export function prefetchPut(overlay: Overlay, { data, keyStart, keyEnd }: PlainPut): StoreNeed {

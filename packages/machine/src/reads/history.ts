@@ -34,6 +34,8 @@ export interface HistoryOptions {
   readonly range?: KeyRange
   /** Whether events carry the version they replaced, where it is not compacted. */
   readonly prev?: boolean
+  /** Refused with 'responseTooLarge' where one revision takes more; default: none is. */
+  readonly revisionBytesMax?: number
 }
 
 export interface History {
@@ -61,6 +63,8 @@ export function* readHistory(
   const done: PlacedEvents[] = []
   let open: { revision: Revision; events: WatchEvent[]; positions: number[] } | null = null
   let bytes = 0
+  /** What `bytes` was before the open revision. */
+  let before = 0
   let gte = historyStart(from)
   const lt = historyStart(last + 1)
   for (;;) {
@@ -74,10 +78,12 @@ export function* readHistory(
           return ok({ events: done, next: done[done.length - 1]!.revision + 1 })
         }
       }
+      if (open === null) before = bytes
       open ??= { revision: change.revision, events: [], positions: [] }
       open.events.push(event)
       open.positions.push(change.position)
       bytes += chargeOf(event.kv) + (event.prev === null ? 0 : chargeOf(event.prev))
+      if (bytes - before > (options.revisionBytesMax ?? Infinity)) return refuse('responseTooLarge')
     }
     if (page.next === null) break
     gte = page.next

@@ -105,9 +105,13 @@ export interface Changes {
   sub: number
 }
 
-export const openChanges = (reader: Reader): Changes => ({
+/** Those after `since`, or all that there are. */
+export const openChanges = (reader: Reader, since: Revision = 0): Changes => ({
   reader,
-  rows: { gte: historyStart(reader.compactRevision), lt: historyStart(reader.revision + 1) },
+  rows: {
+    gte: historyStart(since > 0 ? since + 1 : reader.compactRevision),
+    lt: historyStart(reader.revision + 1),
+  },
   revision: 0,
   sub: 0,
 })

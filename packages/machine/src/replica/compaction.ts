@@ -32,6 +32,8 @@ export function* compactPhysically(machine: Machine, overlay: Overlay): Step<boo
   const page = (yield* scanRows(view, [
     { ...scan, rowsMax: LIMITS.pageRowsMax, bytesMax: LIMITS.pageBytesMax },
   ]))[0]!
+  // A merge has begun anew, for the keys of both shards.
+  if (machine.purge.cursor !== cursor) return true
   // A split may have begun the count anew while the page was fetched.
   let { freed } = machine.purge
   const { counted } = machine.purge

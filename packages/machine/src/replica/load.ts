@@ -14,13 +14,15 @@ import {
 } from '../state/groupRows.js'
 import { createMachine, type Machine, type MachineOptions } from '../state/machine.js'
 import { loadReply, loadSession } from '../state/sessionRows.js'
+import { readRetired } from './retired.js'
 import { readInstalling } from './snapshot.js'
 
 /**
  * The machine as the store has it, after a restart (the overlay is empty then). Null: the store knows nothing
  * of this group. With `installing` set the rest means nothing: clear and ask for a snapshot again.
+ * `needsMeta`: the shard cannot be a new one, which has a configuration before it has a meta row.
  */
-export function* loadMachine(options: MachineOptions): Step<Machine | null> {
+export function* loadMachine(options: MachineOptions, needsMeta = false): Step<Machine | null> {
   const { group } = options
   const names = [
     'meta',
@@ -36,13 +38,22 @@ export function* loadMachine(options: MachineOptions): Step<Machine | null> {
   const { values } = yield { gets: names.map(name => groupKey(group, name)), scans: [] }
   const [meta, config, applying, purge, installing, authFence, guard, revisions, retired] = values
   // It has moved away: what is left of its rows is being cleared.
-  if (retired) return null
+  if (retired) {
+    // Throws if the mark is damaged.
+    readRetired(group, retired, options.checksum)
+    return null
+  }
   const machine = createMachine(options)
   if (installing) {
     machine.installing = true
     ;({ range: machine.range, config: machine.config } = readInstalling(options.checksum, group, installing))
     return machine
   }
+  if (needsMeta && config && !meta && !applying)
+    throw new CorruptRecordError(
+      groupKey(group, 'meta'),
+      'it is missing, and other rows of its shard are there',
+    )
   // A first entry that was half written has no meta row yet, but left the mark.
   if (!meta && !applying) return null
   if (meta) readMeta(machine, meta)

@@ -5,6 +5,7 @@ import {
   type Guard,
   type Index,
   type KeyValue,
+  type LeaseId,
   NO_LEASE,
   type Revision,
   type StoreWrite,
@@ -38,12 +39,20 @@ export interface Restore {
   sub: number
   /** As for an entry's digest. */
   sum: number
+  /** How many keys each lease has that the backup does not know; null: such keys stay without one. */
+  readonly lost: Map<LeaseId, number> | null
+  readonly lostLeaseTtl: number
 }
 
 export interface RestoreOptions extends MachineOptions {
   /** Of the backup: versions that ended at or before it are left out. */
   readonly compactRevision: Revision
   readonly leases: readonly Lease[]
+  /**
+   * Seconds for leases that keys have and the backup does not: it tells the leases of a later moment. Absent: the keys stay
+   * without a lease.
+   */
+  readonly lostLeaseTtl?: number
   /** What the users and roles that are restored beside it demand. */
   readonly authFence?: AuthFence
   /** What the alarms that are restored beside it refuse, before a leader says so. */
@@ -53,7 +62,9 @@ export interface RestoreOptions extends MachineOptions {
 export function beginRestore(overlay: Overlay, options: RestoreOptions): Restore {
   const machine = createMachine(options)
   machine.compactRevision = options.compactRevision
-  const restore: Restore = { machine, overlay, revision: 0, sub: -1, sum: 0 }
+  const { lostLeaseTtl = 0 } = options
+  const lost = lostLeaseTtl > 0 ? new Map<LeaseId, number>() : null
+  const restore: Restore = { machine, overlay, revision: 0, sub: -1, sum: 0, lost, lostLeaseTtl }
   if (options.authFence !== undefined) {
     machine.authFence = options.authFence
     const { write, crc } = authFenceRow(machine, options.authFence)
@@ -135,7 +146,7 @@ function restorePut(restore: Restore, change: NumberedChange, old: KeyValue | nu
   put(restore, { key, value }, crc)
   machine.logicalBytes += chargeOf(kv)
   if (old === null) machine.keys++
-  if (machine.leases.has(kv.lease)) {
+  if (machine.leases.has(kv.lease) || countLost(restore, kv.lease, 1)) {
     put(restore, { key: attachmentKey(kv.lease, kv.key), value: EMPTY })
   }
   remember(restore, change, old)
@@ -165,6 +176,7 @@ function retire(restore: Restore, revision: Revision, old: KeyValue | null): voi
   const { machine } = restore
   if (old.lease !== NO_LEASE) {
     put(restore, { key: attachmentKey(old.lease, old.key), value: null })
+    countLost(restore, old.lease, -1)
   }
   if (revision <= machine.compactRevision) {
     machine.logicalBytes -= chargeOf(old)
@@ -185,6 +197,25 @@ function remember(restore: Restore, { revision, sub, kind, kv }: NumberedChange,
   put(restore, { key, value: encodeHistory(checksum, key, record) })
 }
 
+/** False: the lease is there, or nobody wants to know. */
+function countLost({ machine, lost }: Restore, lease: LeaseId, keys: number): boolean {
+  if (lost === null || lease === NO_LEASE || machine.leases.has(lease)) return false
+  lost.set(lease, (lost.get(lease) ?? 0) + keys)
+  return true
+}
+
+/** Clients that still hold them renew them; the others' keys go with them. */
+function grantLost(restore: Restore): void {
+  const { machine, lost, lostLeaseTtl: ttl } = restore
+  for (const [id, keys] of lost ?? []) {
+    if (keys === 0) continue
+    const lease = { id, ttl }
+    machine.leases.set(id, lease)
+    const { write, crc } = leaseRow(machine, lease)
+    put(restore, write, crc)
+  }
+}
+
 export interface RestoredAt {
   /** At least that of the last change. */
   readonly revision: Revision
@@ -200,6 +231,7 @@ export interface RestoredAt {
 export function finishRestore(restore: Restore, at: RestoredAt): Machine {
   const { machine, overlay } = restore
   assert(at.revision >= restore.revision, () => 'a restored shard is not older than its rows')
+  grantLost(restore)
   machine.revision = at.revision
   // What is compacted here is still there, and goes like after any other compaction.
   const { compactRevision } = machine

@@ -45,6 +45,9 @@ export function checkCommand(command: ShardCommand, limits: OpLimits = LIMITS): 
     case 'endDense':
     case 'nextLevel':
     case 'split':
+    case 'freeze':
+    case 'absorb':
+    case 'widenSessions':
     case 'decide':
     case 'end':
     case 'forget':

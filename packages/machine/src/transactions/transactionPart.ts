@@ -67,7 +67,11 @@ export function* writePart(entry: EntryWrites, view: View, op: Op, branches: rea
   const { machine, revision } = entry
   const plan = writesOf(planBranches(op, branches), machine.range)
   // Not the newest state: half of a long part may be there already, from before a crash.
-  const source = { view, revision: revision - 1, compactRevision: machine.compactRevision }
+  let before = revision - 1
+  // Otherwise its locked keys are as they were then, and no put meets the key of another: older versions need not be fetched.
+  if (machine.applying === 0 && leavesOf(plan).every(({ op }) => op.kind === 'put'))
+    before = Math.max(before, machine.revision)
+  const source = { view, revision: before, compactRevision: machine.compactRevision }
   const written = yield* runPlan(openRun(source, plan, entry, Infinity), plan)
   assert(written.ok, () => 'a part that only writes was refused')
 }

@@ -14,6 +14,7 @@ import {
   overlaySnapshot,
   isLong,
   keepRows,
+  notInMemory,
   prefetch,
   prefetchPut,
   showCommand,
@@ -44,7 +45,7 @@ import { readEntries, resetApplying, type Pending, type Readable } from '../stat
 import { keepFoundings } from '../state/groupMachine.js'
 import { oracleTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
-import { fatal, note, type Group, type Turn } from '../state/state.js'
+import { fatal, hurryDuties, note, type Group, type Turn } from '../state/state.js'
 import { runTask, type Work } from '../store/tasks.js'
 import { answerFence, fenceHere, releaseFences } from '../transactions/fencing.js'
 import { waitForLocks } from '../transactions/lockOrder.js'
@@ -54,6 +55,9 @@ import { proposalLost } from './lostProposal.js'
 import { applyPut } from './putApply.js'
 import { applyShardEntry, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
 import { noticeSlowApply } from './slowApply.js'
+import { absorbHere, frozenRight } from '../replicas/absorbHere.js'
+import { freezeApplied } from '../shards/merging.js'
+import { absorbing } from './mergeApply.js'
 
 /**
  * Applying committed entries without waiting in the turn: the rows that a batch of entries will look at are
@@ -139,7 +143,7 @@ function fetchBatch(turn: Turn, group: Group): void {
   const needs = rest.map(({ command, put }) => {
     if (machine.shard === null) return NOTHING
     if (put !== null) return prefetchPut(overlay, put)
-    return command === null ? NOTHING : prefetch(machine.shard, command)
+    return command === null ? NOTHING : notInMemory(overlay, prefetch(machine.shard, command))
   })
   const need = { gets: needs.flatMap(({ gets }) => gets), scans: needs.flatMap(({ scans }) => scans) }
   if (need.gets.length === 0 && need.scans.length === 0) {
@@ -211,6 +215,7 @@ function applyBatch(turn: Turn, group: Group): void {
     }
     if (putNext(turn, group)) continue
     const pending = applying.batch[applying.at]!
+    if (waitsForRight(turn, group, pending)) break
     const progress = { inLoop: true, done: false }
     turn.applyBytesLeft -= chargeOf(pending.entry)
     applying.waiting = true
@@ -239,6 +244,13 @@ function applyBatch(turn: Turn, group: Group): void {
     if (!progress.done) break
   }
   batchApplied(turn, group)
+}
+
+function waitsForRight(turn: Turn, group: Group, pending: Pending): boolean {
+  const command = absorbing(group.machine, pending)
+  if (command === null) return false
+  pending.right = frozenRight(turn, group, command)
+  return pending.right === null
 }
 
 /** A long command that is not shown yet: reads go on before it, and it is shown when the log says so. */
@@ -291,12 +303,13 @@ function entryWorked(turn: Turn, group: Group, pending: Pending, outcome: ShardO
   const applied = shownOf(outcome) ?? meta
   const right = outcome.kind === 'split' ? outcome.right : null
   if (right !== null) splitHere(turn, group, pending.entry.index, right)
+  if (pending.right !== null) absorbHere(turn, group, pending.right.group)
   entryApplied(turn, group, pending, applied, outcome)
 }
 
 function shownOf(outcome: ShardOutcome): Applied | null {
   if (outcome.kind === 'worked') return showCommand(outcome.worked)
-  return outcome.kind === 'split' ? outcome.applied : null
+  return outcome.kind === 'split' || outcome.kind === 'merge' ? outcome.applied : null
 }
 
 function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
@@ -317,6 +330,7 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
     mapApplied(turn.state, meta.shards)
   }
   rosterApplied(turn, meta)
+  if (command?.kind === 'finishMerge') hurryDuties(turn)
   for (const write of metaWrites(meta, auth)) overlayPut(turn.state.overlay, write)
   if (meta.alarms.version !== alarms) {
     alarmsChanged(turn)
@@ -360,7 +374,8 @@ function entryApplied(
   if (command?.kind === 'authFence') fenceHere(group)
   if (command?.kind === 'authFence' || (endsTransaction(command) && releaseFences(turn, group)))
     turn.state.authFences.moved = true
-  if (command?.kind === 'split') splitEntryApplied(turn, group, entry.term)
+  if (command?.kind === 'split' || command?.kind === 'freeze') splitEntryApplied(turn, group, entry.term)
+  if (command?.kind === 'freeze') freezeApplied(turn, group)
   if (command?.kind === 'guard' || command?.kind === 'reclaim') settleAlarms(turn)
   if (applied !== null && !applied.result.ok) noticeNoSpace(turn, group, applied.result.error.code)
   answerProposal(turn, group, entry, applied, outcome)

@@ -3,6 +3,7 @@ import {
   isLendable,
   leaseLocksOf,
   leasesOf,
+  refuse,
   type LeaseId,
   type SessionTag,
   type ShardCommand,
@@ -13,6 +14,7 @@ import {
 import {
   applyConfig,
   applyNoop,
+  applyRefused,
   applyRevisions,
   applySplit,
   attachedLocks,
@@ -40,8 +42,9 @@ import {
 import { isJoint } from '@kvorum/raft'
 import { rangesOf } from '../calls/commands.js'
 import type { Pending } from '../state/applying.js'
-import type { GroupMachine } from '../state/groupMachine.js'
+import { isFrozen, type GroupMachine } from '../state/groupMachine.js'
 import { isTransactional, leaseToLock, transactionEntry } from '../transactions/entries.js'
+import { applyMergeEntry } from './mergeApply.js'
 
 /**
  * Carrying out an entry of a shard's log. Placement knows which revision a write gets and whether it may be carried
@@ -56,6 +59,8 @@ export type ShardOutcome =
   | { readonly kind: 'worked'; readonly worked: Worked }
   /** The shard was to be split; `right` is the new half, if it was. */
   | { readonly kind: 'split'; readonly applied: Applied; readonly right: Machine | null }
+  /** An entry of a merge, or a write that a frozen shard refuses. */
+  | { readonly kind: 'merge'; readonly applied: Applied | null }
   /** Not applied; its leader queues the command again and asks a revision, when those in its way are over. */
   | { readonly kind: 'again'; readonly behind: readonly TransactionId[] }
   /** Not applied: other shards may have keys of the lease, so that its end is a transaction. */
@@ -88,6 +93,10 @@ export function* applyShardEntry(
     return NOTHING_CAME
   }
   if (command?.kind === 'split') return splitEntry(machine, shard, overlay, entry, command)
+  if (command?.kind === 'freeze' || command?.kind === 'absorb' || command?.kind === 'widenSessions')
+    return { kind: 'merge', applied: applyMergeEntry(machine, overlay, pending, command) }
+  if (command !== null && needsRevision(command) && isFrozen(machine))
+    return { kind: 'merge', applied: applyRefused(shard, overlay, entry, refuse('staleRoute').error) }
   if (command !== null && isTransactional(command)) {
     const lease = leaseToLock(command)
     const attached = lease === null ? [] : yield* attachedLocks(shard, overlay, prefetched, lease)

@@ -23,7 +23,7 @@ import {
   type Term,
 } from '@kvorum/model'
 import { hurryNews } from '@kvorum/raft'
-import { noteSeen } from '../state/headers.js'
+import { noteTold } from '../state/headers.js'
 import { membersKnown } from '../state/membership.js'
 import { note, sendTo, type Turn } from '../state/state.js'
 import { fenceApplied } from './authFences.js'
@@ -87,6 +87,8 @@ export interface Calls {
   open: number
   /** ...and those among them that follow a shard: they stand here all the time, and have a bound of their own. */
   following: number
+  /** Other nodes wait for the answers of so many; those that follow a shard do not count. */
+  ofPeers: number
 }
 
 export const createCalls = (firstForward: number): Calls => ({
@@ -96,6 +98,7 @@ export const createCalls = (firstForward: number): Calls => ({
   nextForward: firstForward,
   open: 0,
   following: 0,
+  ofPeers: 0,
 })
 
 /** Takes a request in, or null when the node holds as many as it may (the caller has been answered then). */
@@ -138,9 +141,10 @@ function forget(calls: Calls, call: Call): void {
   if (call.forward !== null) calls.forwarded.delete(call.forward)
 }
 
-function count(calls: Calls, { request }: Call, by: 1 | -1): void {
+function count(calls: Calls, { request, origin }: Call, by: 1 | -1): void {
   calls.open += by
   if (request.kind === 'follow') calls.following += by
+  else if (origin.kind === 'peer') calls.ofPeers += by
 }
 
 export function answerCall(turn: Turn, call: Call, header: ReplyHeader, body: Uint8Array): void {
@@ -164,14 +168,14 @@ export function failCall(
 
 export function finishCall(turn: Turn, call: Call, last: ClientResult): void {
   if (call.done) return
-  const result = call.sentBefore ? ofAllSendings(last) : last
+  const result = call.sentBefore ? ofAllSendings(last) : isUnproven(call, last) ? refuse('tooOld') : last
   const { calls } = turn.state
   forget(calls, call)
   if (call.parts.length > 0) endParts(turn, call)
   switch (call.origin.kind) {
     case 'client':
       calls.byRequest.delete(call.origin.id)
-      if (result.ok) noteSeen(turn.state, result.value.header.revision)
+      if (result.ok) noteTold(turn.state, result.value.header.revision)
       enterStage(call, 'reply', turn.now)
       turn.out.replies.push({ id: call.origin.id, result, arrived: call.arrived, times: call.times })
       return
@@ -225,6 +229,16 @@ function hashIn(result: ClientResult): StoreHash | null {
   const reply = result.ok ? decodeReply(result.value.body) : null
   return reply?.kind === 'hashed' ? reply : null
 }
+
+/** No majority has answered: what a client that takes older values wants to know is not how long that took. */
+const isUnproven = ({ origin, request }: Call, result: ClientResult): boolean =>
+  origin.kind === 'client' &&
+  request.kind === 'read' &&
+  request.maxAgeMs !== undefined &&
+  !result.ok &&
+  UNANSWERED.has(result.error.code)
+
+const UNANSWERED: ReadonlySet<ErrorCode> = new Set(['noLeader', 'timeout', 'timeoutConnectionLost'])
 
 function ofAllSendings(result: ClientResult): ClientResult {
   if (result.ok || result.error.outcome !== 'notApplied' || isJudged(result.error.code)) return result

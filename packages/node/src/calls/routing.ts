@@ -1,7 +1,14 @@
-import { isAllKeys, LIMITS, type ClientRequest, type KvError, rangeCovers } from '@kvorum/model'
+import {
+  isAllKeys,
+  LIMITS,
+  type ClientRequest,
+  type KeyRange,
+  type KvError,
+  rangeCovers,
+} from '@kvorum/model'
 import { ownsOp } from '@kvorum/machine'
 import { halvesOf, type ShardMap, type SplitOperation } from '@kvorum/placement'
-import { shardOfGroup } from '../state/groupMachine.js'
+import { isFrozen, shardOfGroup } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import type { Group, NodeState } from '../state/state.js'
 
@@ -29,7 +36,7 @@ function withSplits(map: ShardMap, splits: readonly SplitOperation[]): ShardMap 
   for (const split of splits) {
     if (shards.some(({ group }) => group === split.right)) continue
     shards = shards.flatMap(shard =>
-      shard.group === split.group && shard.epoch < split.epoch ? halvesOf(shard, split) : [shard],
+      shard.group === split.group && shard.epoch + 1 === split.epoch ? halvesOf(shard, split) : [shard],
     )
   }
   return shards === map.shards ? map : { version: map.version, shards }
@@ -46,9 +53,10 @@ export function learnRoute(state: NodeState, { route }: KvError): void {
 /** Whether the shard, as this replica has applied it, has all keys of the request. */
 export function hasKeysOf(group: Group, request: ClientRequest): boolean {
   const shard = shardOfGroup(group)
-  if (shard === null) return true
+  if (shard === null || group.machine.installing) return true
   const { range } = shard
   if (isAllKeys(range)) return true
+  if (isFrozen(group.machine) && needsNewest(request)) return false
   switch (request.kind) {
     case 'write':
       return request.ranges.every(each => rangeCovers(range, each))
@@ -68,6 +76,31 @@ export function hasKeysOf(group: Group, request: ClientRequest): boolean {
     default:
       return true
   }
+}
+
+const SECOND_KEY = Uint8Array.of(0)
+
+/** For a `resolve` that is to be refused unless the shard has all of `range`, also where that is all keys. */
+export const exactly = (range: KeyRange): KeyRange[] =>
+  isAllKeys(range)
+    ? [
+        { ...range, end: SECOND_KEY },
+        { ...range, start: SECOND_KEY },
+      ]
+    : [range]
+
+/** What was promised at a revision can still be read from a frozen shard. */
+const needsNewest = (request: ClientRequest): boolean =>
+  request.kind === 'leaseTimeToLive' || (request.kind === 'write' && request.ranges.length > 0)
+
+/** The keys that this replica lacks are on their way by a merge, so routing again would lead back here. */
+export function awaitsMerge({ shards }: NodeState, { id, machine }: Group): boolean {
+  const mapped = shards.shards.find(({ group }) => group === id)
+  if (mapped === undefined || machine.shard === null) return false
+  return (
+    isFrozen(machine) ||
+    (machine.shard.epoch < mapped.epoch && !rangeCovers(machine.shard.range, mapped.range))
+  )
 }
 
 /** For whoever routed by an older map. */

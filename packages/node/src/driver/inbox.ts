@@ -1,15 +1,23 @@
+import { LIMITS } from '@kvorum/model'
 import type { Input } from '../state/types.js'
 
 /** What waits for the next turns, in the order of its arrival. */
 export class Inbox {
   #inputs: Input[] = []
+  #size = 0
 
   get length(): number {
     return this.#inputs.length
   }
 
+  /** More than a turn can take. */
+  get isLong(): boolean {
+    return this.#size > LIMITS.turnInputsMax
+  }
+
   put(input: Input): void {
     this.#inputs.push(input)
+    this.#size += sizeOf(input)
   }
 
   /** The first of them. Every parcel of a peer counts as one, and what does not fit of a frame stays in front. */
@@ -27,7 +35,9 @@ export class Inbox {
     if (left > 0 && next?.kind === 'parcels') {
       taken.push({ ...next, parcels: next.parcels.slice(0, left) })
       this.#inputs[0] = { ...next, parcels: next.parcels.slice(left) }
+      left = 0
     }
+    this.#size -= max - left
     return taken
   }
 }

@@ -25,7 +25,7 @@ import {
   type WatchStream,
 } from '@kvorum/model'
 import { createNode } from '../create.js'
-import { isSettled, joinAnswer } from '../members/joining.js'
+import { isSettled, isUnknown, joinAnswer, needsSeat } from '../members/joining.js'
 import { authOf } from '../requests/authChanges.js'
 import { shardPlanOf, shardsViewOf } from '../shards/shardsView.js'
 import { isLearnerMember, membersOf, metaLeader } from '../state/membership.js'
@@ -53,6 +53,10 @@ export interface RuntimeOptions {
   readonly logger: NodeLogger
   /** Called at most once; the owner ends the process or closes the node. */
   readonly fatal: (reason: string) => void
+  /** What adds a member with these peer URLs that asks for it itself; absent or null: nothing does. */
+  readonly addition?: (peerUrls: readonly string[]) => ClientRequest | null
+  /** What removes a dead member to make way for such a one; absent or null: nobody has to go. */
+  readonly removal?: (peerUrls: readonly string[]) => ClientRequest | null
 }
 
 /** What a transport tells a node; the same shape as peer's events. */
@@ -68,9 +72,16 @@ export interface RuntimeEvents {
 
 /** Turns in a row without letting the event loop read its sockets. */
 const TURNS_IN_A_ROW = 4
+/**
+ * Sockets can bring more in one round than those turns take. Such a backlog is worked off first, for this long: heartbeats and
+ * acknowledgements wait in it, too.
+ */
+const BACKLOG_MS = 50
 /** The log is covered after this long without a write. */
 const COVER_AFTER_MS = 50
 const DRAIN_MS_MAX = 3_000
+/** The other members go on sending requests to a leader until they have heard of the next one. */
+const HEARD_OF_MS = 100
 
 /**
  * Runs one node: gathers what happens into an inbox, takes a turn per round of the event loop, and carries out
@@ -206,8 +217,12 @@ export class NodeRuntime implements KvNode {
   async stop(): Promise<void> {
     if (this.#closed) return
     this.#put({ kind: 'drain' })
-    const until = this.#options.clock.monotonic() + DRAIN_MS_MAX
-    while (!this.#failed && this.#busy() && this.#options.clock.monotonic() < until) {
+    const { clock } = this.#options
+    const until = clock.monotonic() + DRAIN_MS_MAX
+    let idleFrom = 0
+    while (!this.#failed && clock.monotonic() < until) {
+      if (this.#leads()) idleFrom = clock.monotonic() + HEARD_OF_MS
+      if (!this.#busy() && clock.monotonic() >= idleFrom) break
       await new Promise(resolve => setTimeout(resolve, 5))
     }
     this.#closed = true
@@ -238,9 +253,14 @@ export class NodeRuntime implements KvNode {
     this.meter.close()
   }
 
+  /** Other members, that is: who is alone has nobody to give the leadership to. */
+  #leads(): boolean {
+    const { groups, peers } = this.#state
+    return peers.size > 0 && [...groups.values()].some(group => group.raft?.role === 'leader')
+  }
+
   #busy(): boolean {
-    const leads = [...this.#state.groups.values()].some(group => group.raft?.role === 'leader')
-    return (leads && this.#state.peers.size > 0) || this.#requests.size > 0 || this.#inbox.length > 0
+    return this.#requests.size > 0 || this.#state.calls.ofPeers > 0 || this.#inbox.length > 0
   }
 
   #events(): RuntimeEvents {
@@ -261,7 +281,27 @@ export class NodeRuntime implements KvNode {
   async #join(request: JoinRequest): Promise<JoinAnswer> {
     if (isSettled(this.#state, request)) return joinAnswer(this.#state, request)
     const fresh = await this.request({ kind: 'barrier' })
-    return fresh.ok ? joinAnswer(this.#state, request) : { kind: 'later' }
+    if (!fresh.ok) return { kind: 'later' }
+    const { addition, removal, logger } = this.#options
+    const removing =
+      request.adds === true && needsSeat(this.#state, request) ? removal?.(request.peerUrls) : null
+    if (removing) {
+      if (!(await this.request(removing)).ok) return { kind: 'later' }
+      logger.warn(
+        { peerUrls: request.peerUrls },
+        'Removed a dead member to make way for a new one (--auto-replace)',
+      )
+      return this.#join(request)
+    }
+    const adding =
+      request.adds === true && isUnknown(this.#state, request) ? addition?.(request.peerUrls) : null
+    if (!adding) return joinAnswer(this.#state, request)
+    const { peerUrls, incarnation, level } = request
+    const added = await this.request(adding)
+    // Where another change of the members is under way, it asks again.
+    if (!added.ok) return { kind: 'later' }
+    logger.info({ peerUrls }, 'A member added itself to the cluster (--auto-join)')
+    return this.#join({ peerUrls, incarnation, level })
   }
 
   #put(input: Input): void {
@@ -274,7 +314,9 @@ export class NodeRuntime implements KvNode {
 
   #round(): void {
     this.#scheduled = null
-    for (let i = 0; i < TURNS_IN_A_ROW; i++) {
+    const { clock } = this.#options
+    const until = clock.monotonic() + BACKLOG_MS
+    for (let i = 0; i < TURNS_IN_A_ROW || (this.#inbox.isLong && clock.monotonic() < until); i++) {
       const again = this.#run(input => turn(this.#state, input))
       if (this.#closed || this.#failed) return
       if (this.#inbox.length === 0) {
@@ -329,11 +371,13 @@ export class NodeRuntime implements KvNode {
 
   #persist(order: NonNullable<Orders['persist']>, then: Orders['sendWhenDurable']): void {
     this.#isWriting = true
+    const begun = this.#options.clock.monotonic()
     this.#await(this.#options.log.append(order), result => {
       this.#isWriting = false
       if (result === 'durable' && !this.#closed && !this.#failed)
         for (const { to, parcels } of then) this.#transport?.send(to, parcels)
-      this.#put(result === 'durable' ? { kind: 'persisted' } : { kind: 'persistRefused' })
+      const tookMs = this.#options.clock.monotonic() - begun
+      this.#put(result === 'durable' ? { kind: 'persisted', tookMs } : { kind: 'persistRefused' })
       if (this.#coverTimer === null) this.#coverTimer = setTimeout(() => this.#cover(), COVER_AFTER_MS)
       else this.#coverTimer.refresh()
     })

@@ -23,6 +23,8 @@ export interface LeaseClock {
   readonly heap: Heap<{ readonly due: Millis; readonly id: LeaseId }>
   /** Revocation proposed; a renewal comes too late. */
   readonly revoking: Set<LeaseId>
+  /** Revocations of expired leases, oldest first; some may be over. */
+  expiries: Call[]
 }
 
 export const createLeaseClock = (): LeaseClock => ({
@@ -30,6 +32,7 @@ export const createLeaseClock = (): LeaseClock => ({
   deadlines: new Map(),
   heap: [],
   revoking: new Set(),
+  expiries: [],
 })
 
 export function disarmLeases(clock: LeaseClock): void {
@@ -37,6 +40,7 @@ export function disarmLeases(clock: LeaseClock): void {
   clock.deadlines.clear()
   clock.revoking.clear()
   clock.heap.length = 0
+  clock.expiries = []
 }
 
 /** Called with every applied entry of the leader's own term; arms once. */
@@ -72,9 +76,6 @@ function setDeadline(clock: LeaseClock, id: LeaseId, due: Millis): void {
   }
 }
 
-/** How many revocations one sweep may propose; sweeps are this far apart. */
-const SWEEP_MS = 100
-const SWEEP_MAX = (LIMITS.leaseExpiriesPerSecondMax * SWEEP_MS) / 1000
 /** A revocation that was lost is proposed again after this. */
 const REVOKE_RETRY_MS = 3_000
 
@@ -82,7 +83,8 @@ const REVOKE_RETRY_MS = 3_000
 export function expireLeases(turn: Turn, group: Group): void {
   const { leases } = group
   if (leases === null || !leases.armed || isUnchecked(group) || !leads(group)) return
-  for (let proposed = 0; proposed < SWEEP_MAX;) {
+  leases.expiries = leases.expiries.filter(({ done }) => !done)
+  while (leases.expiries.length < LIMITS.leaseExpiriesMax) {
     const item = popDue(leases.heap, turn.now)
     if (item === null) return
     const due = leases.deadlines.get(item.id)
@@ -92,10 +94,11 @@ export function expireLeases(turn: Turn, group: Group): void {
     leases.revoking.add(item.id)
     setDeadline(leases, item.id, turn.now + REVOKE_RETRY_MS)
     turn.state.counters.leasesExpired++
-    proposed++
     turn.touched.add(group)
     const call = openCall(turn, { kind: 'self' }, revocation(group, item.id), turn.now + REVOKE_RETRY_MS)
-    if (call !== null) revokeLease(turn, group, call, item.id)
+    if (call === null) continue
+    leases.expiries.push(call)
+    revokeLease(turn, group, call, item.id)
   }
 }
 
@@ -107,7 +110,10 @@ function revocation(group: Group, id: LeaseId): ClientRequest {
 
 export function nextLeaseDue(group: Group): Millis {
   const { leases } = group
-  return leases === null || !leases.armed || isUnchecked(group) ? Infinity : nextDueOf(leases.heap)
+  if (leases === null || !leases.armed || isUnchecked(group)) return Infinity
+  const { expiries, heap } = leases
+  const isFull = expiries.length >= LIMITS.leaseExpiriesMax && !expiries.some(({ done }) => done)
+  return isFull ? Math.max(expiries[0]!.due, nextDueOf(heap)) : nextDueOf(heap)
 }
 
 /** Leadership was confirmed after the call arrived: the lease lives at least its full time from the arrival on. */

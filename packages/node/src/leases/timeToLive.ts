@@ -2,6 +2,7 @@ import {
   compareBytes,
   decodeReply,
   encodeReply,
+  rangeContains,
   refuse,
   type ClientRequest,
   type GroupId,
@@ -49,7 +50,10 @@ export function timeToLive(turn: Turn, group: Group, call: Call, request: Asked)
     answer(turn, call, header, reply)
     return
   }
+  const { epoch } = shard
   ownKeys(turn, group, call, id, (later, own) => {
+    // Keys have come or gone while its own were read.
+    if (shard.epoch !== epoch) return beginAgain(later, group, call)
     gatherKeys(later, group, call, id, (last, others) => {
       const keys = [...own, ...others].sort(compareBytes)
       const bytes = keys.reduce((sum, key) => sum + key.length + KEY_BYTES, 0)
@@ -126,7 +130,11 @@ function gatherKeys(
       if (!result.ok) finishCall(later, call, result)
       else if (reply?.kind !== 'leaseTimeToLive') finishCall(later, call, refuse('internal'))
       else {
-        found.set(shard.group, reply.keys)
+        // It may have absorbed a shard that has answered for itself.
+        found.set(
+          shard.group,
+          reply.keys.filter(key => rangeContains(shard.range, key)),
+        )
         if (found.size === parts.length) done(later, [...found.values()].flat())
       }
     })

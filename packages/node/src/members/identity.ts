@@ -3,6 +3,7 @@ import {
   LIMITS,
   type BootIdentity,
   type Level,
+  type Millis,
   type NodeId,
   type PeerRefusal,
   type RosterMember,
@@ -54,6 +55,8 @@ export interface Peer {
   wanted: Level
   /** What its directory is marked with: no release that does not know that can open it. */
   kept: Level
+  /** It has said that it is slow, and is taken for it until then. */
+  slowUntil: Millis
   /** Requests that it sent on to this node. */
   readonly taken: TakenRequests
 }
@@ -81,6 +84,7 @@ export const createPeer = (node: NodeId, urls: readonly string[], record: PeerRe
   level: FIRST_LEVEL,
   wanted: FIRST_LEVEL,
   kept: FIRST_LEVEL,
+  slowUntil: -Infinity,
   taken: createTakenRequests(),
 })
 

@@ -8,12 +8,17 @@ import type { NodeState } from '../state/state.js'
  * directory is told that, not who it was: its old directory may have voted and acknowledged, the new one knows
  * nothing of it.
  */
-export function joinAnswer(state: NodeState, { peerUrls, incarnation, level }: JoinRequest): JoinAnswer {
+export function joinAnswer(
+  state: NodeState,
+  { peerUrls, incarnation, level, adds }: JoinRequest,
+): JoinAnswer {
   const meta = metaOf(state)
   if (meta === null) return { kind: 'later' }
   const record = meta.nodes.find(node => node.peerUrls.some(url => peerUrls.includes(url)))
   const seat = record === undefined ? undefined : seatOf(meta, record.id)
   if (record === undefined || seat === undefined) return { kind: 'refused', reason: NOT_ADDED }
+  // A founder that starts late, and can begin as one.
+  if (adds === true && seat.founder && !isTaken(seat)) return { kind: 'later' }
   if (seat.founder || (isTaken(seat) && seat.incarnation !== incarnation))
     return { kind: 'refused', reason: TAKEN }
   if (level < meta.level) return { kind: 'refused', reason: tooOld(meta.level, level) }
@@ -37,6 +42,16 @@ export function isSettled(state: NodeState, { peerUrls, incarnation }: JoinReque
   const record = meta?.nodes.find(node => node.peerUrls.some(url => peerUrls.includes(url)))
   const seat = meta === null || record === undefined ? undefined : seatOf(meta, record.id)
   return seat !== undefined && isTaken(seat) && seat.incarnation === incarnation
+}
+
+/** Whether nobody has added the node that asks. */
+export const isUnknown = (state: NodeState, { peerUrls }: JoinRequest): boolean =>
+  metaOf(state)?.nodes.some(node => node.peerUrls.some(url => peerUrls.includes(url))) === false
+
+/** Whether the node that asks could join, but has no seat that is free. */
+export function needsSeat(state: NodeState, request: JoinRequest): boolean {
+  const meta = metaOf(state)
+  return meta !== null && request.level >= meta.level && joinAnswer(state, request).kind === 'refused'
 }
 
 const tooOld = (used: Level, known: Level): string =>

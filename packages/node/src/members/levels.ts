@@ -10,7 +10,14 @@ import {
   type Millis,
   type NodeId,
 } from '@kvorum/model'
-import { downgradeOf, isTaken, META_COMMAND_KINDS, metaCommandLevel, seatOf } from '@kvorum/placement'
+import {
+  downgradeOf,
+  isTaken,
+  MERGES_FROM_LEVEL,
+  META_COMMAND_KINDS,
+  metaCommandLevel,
+  seatOf,
+} from '@kvorum/placement'
 import { failCall, type Call } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
 import { proposeOwn } from '../calls/ownCommands.js'
@@ -131,7 +138,19 @@ function resumeWaiting(turn: Turn): void {
   levels.outdatedSince = isOutdated(state, wanted) ? Math.min(levels.outdatedSince, now) : Infinity
   // A member that has just come back says what it is a moment later.
   if (now < levels.outdatedSince + state.options.electionTimeoutMs) levels.waiting = waiting
-  else for (const call of waiting) failCall(turn, call, 'tooManyLearners')
+  else for (const call of waiting) refuseTooNew(turn, call)
+}
+
+function refuseTooNew(turn: Turn, call: Call): void {
+  if (levelAsked(call) !== MERGES_FROM_LEVEL) failCall(turn, call, 'tooManyLearners')
+  else
+    failCall(
+      turn,
+      call,
+      'mergeRefused',
+      'notApplied',
+      'a member runs an older release or has a lower --level, or a downgrade is under way',
+    )
 }
 
 const levelAsked = ({ request }: Call): Level =>

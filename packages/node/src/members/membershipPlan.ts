@@ -2,6 +2,7 @@ import { META_GROUP, type GroupConfig, type GroupId, type NodeId, type ReplicaId
 import { isTaken, wantedSeats, type MetaState } from '@kvorum/placement'
 import type { ConfigChange } from '@kvorum/raft'
 import { votersOf } from '../state/groupMachine.js'
+import { unevenVoter } from './voterZones.js'
 
 /**
  * The next step from a group's configuration to what the meta group's state wants: one joint change at a time,
@@ -15,7 +16,7 @@ import { votersOf } from '../state/groupMachine.js'
  * joint configuration could not be left, and nothing else be decided, before they are.
  *
  * Of the meta group no more than META_VOTERS_MAX vote where shards are placed; the other members learn the map from
- * it as learners.
+ * it as learners. Who votes is then spread over the zones, as the replicas of shards are.
  */
 export function nextChange(
   config: GroupConfig,
@@ -54,7 +55,11 @@ export function nextChange(
   const addLearners = wanted
     .filter(seat => !present.includes(seat.replica) && (seat.founder || isTaken(seat)))
     .map(({ replica, node }) => ({ id: replica, node }))
-  return addLearners.length === 0 ? null : { ...NOTHING, addLearners }
+  if (addLearners.length > 0) return { ...NOTHING, addLearners }
+  const swap = places < Infinity ? unevenVoter(config, meta, self, isCaughtUp) : null
+  if (swap === null) return null
+  const swapped = [...config.voters.filter(id => id !== swap.demote), swap.promote]
+  return isMajority(swapped, isReady) ? { ...NOTHING, promote: [swap.promote], demote: [swap.demote] } : null
 }
 
 const isMajority = (voters: readonly ReplicaId[], isReady: (id: ReplicaId) => boolean): boolean =>

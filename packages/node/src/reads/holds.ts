@@ -1,7 +1,7 @@
 import { LIMITS, type GroupId, type Index, type Millis, type Revision } from '@kvorum/model'
 import { isReadElsewhere } from '../calls/remotes.js'
 import { hasUnchecked } from '../state/checking.js'
-import { inOracleMode } from '../state/membership.js'
+import { inOracleMode, isAbsorbed } from '../state/membership.js'
 import { takeId, type Group, type Turn } from '../state/state.js'
 import { standAtCurrent, type StandingShard } from './standing.js'
 
@@ -36,7 +36,9 @@ export function holdState(turn: Turn, id: number): void {
 function hold(turn: Turn, id: number, revision: Revision | null, all: readonly StandingShard[]): void {
   const { state } = turn
   const shards = all.some(({ group }) => isReadElsewhere(state, group)) ? all : null
-  const groups = [...state.groups.values()].filter(group => !isReadElsewhere(state, group.id))
+  const groups = [...state.groups.values()].filter(
+    group => !isReadElsewhere(state, group.id) && !isAbsorbed(state, group.id),
+  )
   if (groups.length === 0 || !groups.every(isUsable) || hasUnchecked(state)) {
     turn.out.holds.push({ id, view: null, revision, shards: null })
     return
@@ -61,6 +63,10 @@ export function openHolds(turn: Turn): void {
   for (const hold of state.holds) (isReached(turn, hold) ? open : waiting).push(hold)
   state.holds = waiting
   for (const { id, wanted, revision, shards } of open) {
+    if ([...wanted.keys()].some(group => state.replicas.dissolved.has(group))) {
+      holdState(turn, id)
+      continue
+    }
     const usable = [...wanted.keys()].every(group => {
       const found = state.groups.get(group)
       return found !== undefined && isUsable(found)

@@ -23,14 +23,17 @@ import {
 import { answerCall, answerPlainly, failCall, finishCall, type Call } from '../calls/calls.js'
 import { awaitLeader, enterStage } from '../calls/stages.js'
 import { shardOfGroup } from '../state/groupMachine.js'
-import { termOf } from '../state/headers.js'
+import { agedHeader, termOf } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
 import { takeReadView } from '../store/readView.js'
 import { runTask } from '../store/tasks.js'
 import { countReads } from './operations.js'
 
-/** Answers from this node's own state, as it is now. Whether that is fresh enough the caller has seen to. */
-export function readLocally(turn: Turn, group: Group, call: Call): void {
+/**
+ * Answers from this node's own state, as it is now. Whether that is fresh enough the caller has seen to; `ageMs`: how long ago it
+ * certainly was the newest.
+ */
+export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): void {
   const shard = shardOfGroup(group)
   const { request } = call
   if (group.machine.installing || (shard === null && group.id !== META_GROUP)) {
@@ -68,10 +71,10 @@ export function readLocally(turn: Turn, group: Group, call: Call): void {
   }
   const { overlay, operations } = turn.state
   const { op } = request
-  const known = at === undefined && op.kind === 'range' ? readNow(shard, overlay, op) : null
+  const known = op.kind === 'range' ? readNow(shard, overlay, op, at?.revision) : null
   if (known !== null) {
     operations.ranges++
-    answerPlainly(turn, call, { revision: known.revision, term }, { kind: 'op', op: known.reply })
+    answerPlainly(turn, call, agedHeader(known.revision, term, ageMs), { kind: 'op', op: known.reply })
     return
   }
   enterStage(call, 'store', turn.now)
@@ -88,7 +91,7 @@ export function readLocally(turn: Turn, group: Group, call: Call): void {
       }
       const { revision, reply } = result.value
       countReads(later.state.operations, reply)
-      answerPlainly(later, call, { revision, term }, { kind: 'op', op: reply })
+      answerPlainly(later, call, agedHeader(revision, term, ageMs), { kind: 'op', op: reply })
     },
     failed: later => {
       if (!call.done) awaitLeader(later, group, call)

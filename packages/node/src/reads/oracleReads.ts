@@ -26,8 +26,9 @@ import { answerPlainly, failCall, finishCall, type Call } from '../calls/calls.j
 import { rangesOf } from '../calls/commands.js'
 import { askPart } from '../calls/gather.js'
 import { learnRoute } from '../calls/routing.js'
-import { noteOracleTerm } from '../state/headers.js'
+import { agedHeader, noteOracleTerm } from '../state/headers.js'
 import type { Turn } from '../state/state.js'
+import type { StandsAt } from './standing.js'
 
 /**
  * A linearizable read where the oracle gives revisions, of one shard or of many:
@@ -42,15 +43,14 @@ interface ReadAt {
   readonly term: Term
   /** Where each touched shard has applied everything that can be read. */
   readonly indices: Map<GroupId, Index>
+  /** How long ago the revision was the newest; 0: it was when the read began. */
+  readonly ageMs: number
   /** It was given up for another attempt. */
   anew: boolean
 }
 
 type ReadRequest = Extract<ClientRequest, { kind: 'read' }>
 
-/**
- * A serializable read asks like any other: of what this node holds nobody knows up to which revision it is complete.
- */
 export function readAtOneRevision(turn: Turn, call: Call): void {
   askPart(turn, call, { kind: 'oracle', ask: { kind: 'current' } }, META_GROUP, (later, result) => {
     if (!result.ok) {
@@ -59,8 +59,19 @@ export function readAtOneRevision(turn: Turn, call: Call): void {
     }
     const { revision, term } = result.value.header
     noteOracleTerm(later.state, term)
-    resolve(later, { call, revision, term, indices: new Map(), anew: false })
+    resolve(later, { call, revision, term, indices: new Map(), ageMs: 0, anew: false })
   })
+}
+
+/** The same at a revision at which the shards that it touches are known to stand. */
+export function readStanding(
+  turn: Turn,
+  call: Call,
+  at: StandsAt,
+  indices: ReadonlyMap<GroupId, Index>,
+  ageMs: number,
+): void {
+  begin(turn, { call, ...at, indices: new Map(indices), ageMs, anew: false })
 }
 
 const requestOf = ({ call }: ReadAt): ReadRequest => call.request as ReadRequest
@@ -96,7 +107,7 @@ function begin(turn: Turn, read: ReadAt): void {
   const done = (later: Turn, reply: Result<OpReply>): void => {
     if (!reply.ok) finishCall(later, read.call, reply)
     else {
-      const header = { revision: read.revision, term: read.term }
+      const header = agedHeader(read.revision, read.term, read.ageMs)
       answerPlainly(later, read.call, header, { kind: 'op', op: reply.value })
     }
   }

@@ -1,4 +1,11 @@
-import { encodeReply, passesFence, type ClientRequest, type Index, type Revision } from '@kvorum/model'
+import {
+  encodeReply,
+  passesFence,
+  type ClientRequest,
+  type Index,
+  type Millis,
+  type Revision,
+} from '@kvorum/model'
 import { servesDenseReads } from '@kvorum/placement'
 import { readIndex, type ReadState } from '@kvorum/raft'
 import { answerCall, failCall, type Call } from '../calls/calls.js'
@@ -17,6 +24,7 @@ import { serveHistory } from '../watch/follows.js'
 import { readLocally } from './localReads.js'
 import { readAtOneRevision } from './oracleReads.js'
 import { serveRows } from './shardRows.js'
+import type { Resolution } from './serializableReads.js'
 
 /**
  * Linearizable reads (thesis 6.4): all that arrived in one turn share one round. The round's index is taken
@@ -26,20 +34,32 @@ export interface Reads {
   /** Not asked for yet. */
   queued: Call[]
   /** Asked; by the round's context. */
-  readonly asked: Map<number, readonly Call[]>
+  readonly asked: Map<number, Round>
   /** Confirmed; waiting for the state machine. Ascending by index. */
-  confirmed: { readonly index: Index; readonly calls: readonly Call[] }[]
+  confirmed: (Round & { readonly index: Index })[]
   /** Reads of one revision; each waits until everything at or below it is applied here, at its index. */
   at: { readonly index: Index; readonly call: Call }[]
   /** What others have answered to serializable reads while there was no data here: no later one may see less. */
   elsewhere: Revision
+  /** What was confirmed to anybody by `askedAt` is in the state machine, once it has applied `index`; see agedReads.ts. */
+  proven: { readonly askedAt: Millis; readonly index: Index }
+  /** When the last round began. */
+  askedAt: Millis
+  /** A round is to begin though no call waits for it. */
+  renews: boolean
+  readonly resolution: Resolution
+}
+
+interface Round {
+  readonly askedAt: Millis
+  readonly calls: readonly Call[]
 }
 
 /** Whatever waits to be read here, to be read elsewhere. */
 export function takeReads({ reads }: Group): Call[] {
   const calls = [
     ...reads.queued,
-    ...[...reads.asked.values()].flat(),
+    ...[...reads.asked.values()].flatMap(round => round.calls),
     ...reads.confirmed.flatMap(read => read.calls),
     ...reads.at.map(read => read.call),
   ]
@@ -56,6 +76,10 @@ export const createReads = (): Reads => ({
   confirmed: [],
   at: [],
   elsewhere: 0,
+  proven: { askedAt: -Infinity, index: 0 },
+  askedAt: -Infinity,
+  renews: false,
+  resolution: { promised: null, waiting: null },
 })
 
 /** The snapshot that came meanwhile may be older than what was read elsewhere. */
@@ -70,7 +94,8 @@ export function queueRead(turn: Turn, group: Group, call: Call): void {
 /** Starts one round for everything queued. */
 export function askReads(turn: Turn, group: Group): void {
   const { reads, raft } = group
-  const proof = wantsProof(group)
+  const proof = wantsProof(group) || reads.renews
+  reads.renews = false
   if (raft === null || (reads.queued.length === 0 && !proof)) return
   const calls = reads.queued.filter(call => !call.done)
   reads.queued = []
@@ -78,7 +103,8 @@ export function askReads(turn: Turn, group: Group): void {
   const context = takeId(turn.state)
   const refusal = readIndex(raft, turn.now, context)
   if (refusal === null) {
-    reads.asked.set(context, calls)
+    reads.asked.set(context, { askedAt: turn.now, calls })
+    reads.askedAt = turn.now
     proofBegins(group, context)
     for (const call of calls) enterStage(call, 'confirm', turn.now)
     turn.state.counters.readRounds++
@@ -90,8 +116,9 @@ export function askReads(turn: Turn, group: Group): void {
 
 export function readsConfirmed(turn: Turn, group: Group, read: ReadState): void {
   const { reads } = group
-  const calls = reads.asked.get(read.context)
-  if (calls === undefined) return
+  const round = reads.asked.get(read.context)
+  if (round === undefined) return
+  const { calls } = round
   reads.asked.delete(read.context)
   if (read.index !== null) proofGiven(turn, group, read.context)
   if (read.index === null) {
@@ -99,8 +126,9 @@ export function readsConfirmed(turn: Turn, group: Group, read: ReadState): void 
     return
   }
   if (read.index > group.machine.applied) for (const call of calls) enterStage(call, 'catchUp', turn.now)
-  if (calls.length === 0) return
-  reads.confirmed.push({ index: read.index, calls })
+  // Of those that only prove something, the oldest is through first.
+  if (calls.length === 0 && reads.confirmed.some(waiting => waiting.calls.length === 0)) return
+  reads.confirmed.push({ ...round, index: read.index })
   serveReads(turn, group)
 }
 
@@ -114,10 +142,11 @@ export function serveReads(turn: Turn, group: Group): void {
   reads.confirmed = []
   for (const read of waiting) {
     if (read.index <= machine.applied) {
+      if (read.askedAt > reads.proven.askedAt) reads.proven = { askedAt: read.askedAt, index: read.index }
       for (const call of read.calls) serve(turn, group, call)
     } else if (mayReadBefore(group, read.index)) {
       const left = read.calls.filter(call => !maySeeBefore(group, call))
-      if (left.length > 0) reads.confirmed.push({ index: read.index, calls: left })
+      if (left.length > 0) reads.confirmed.push({ ...read, calls: left })
       for (const call of read.calls) if (maySeeBefore(group, call)) serve(turn, group, call)
     } else {
       reads.confirmed.push(read)

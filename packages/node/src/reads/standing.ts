@@ -11,9 +11,10 @@ import {
 } from '@kvorum/model'
 import { openCall } from '../calls/calls.js'
 import { isReadElsewhere } from '../calls/remotes.js'
-import { learnRoute } from '../calls/routing.js'
+import { exactly, learnRoute } from '../calls/routing.js'
 import { noteOracleTerm } from '../state/headers.js'
 import type { NodeState, Turn } from '../state/state.js'
+import { isAbsorbed } from '../state/membership.js'
 
 /**
  * All that this node holds, up to one revision of the oracle's: what a hash or a snapshot file of several shards is
@@ -30,6 +31,7 @@ export interface Standing {
   readonly shards: readonly StandingShard[]
   readonly due: Millis
   readonly reached: Reached
+  readonly among: ReadonlySet<GroupId> | null
 }
 
 export interface StandsAt {
@@ -48,8 +50,13 @@ export interface StandingShard {
 /** Null: not in time, or a shard was cut meanwhile. Of shards that are placed elsewhere nothing is here. */
 export type Reached = (turn: Turn, at: StandsAt | null, shards: readonly StandingShard[]) => void
 
-/** Those who ask see to it that they are few. */
-export function standAtCurrent(turn: Turn, due: Millis, reached: Reached): void {
+/** Those who ask see to it that they are few. `among`: it is only about these shards, of which there is one at least. */
+export function standAtCurrent(
+  turn: Turn,
+  due: Millis,
+  reached: Reached,
+  among: ReadonlySet<GroupId> | null = null,
+): void {
   ask(turn, { kind: 'oracle', ask: { kind: 'current' } }, due, (later, result) => {
     if (!result.ok) {
       reached(later, null, [])
@@ -57,12 +64,20 @@ export function standAtCurrent(turn: Turn, due: Millis, reached: Reached): void 
     }
     const { revision, term } = result.value.header
     noteOracleTerm(later.state, term)
-    resolveAll(later, { revision, term }, due, reached)
+    resolveAll(later, { revision, term }, due, reached, among)
   })
 }
 
-function resolveAll(turn: Turn, at: StandsAt, due: Millis, reached: Reached): void {
-  const { shards } = turn.state.shards
+function resolveAll(
+  turn: Turn,
+  at: StandsAt,
+  due: Millis,
+  reached: Reached,
+  among: ReadonlySet<GroupId> | null,
+): void {
+  const shards = turn.state.shards.shards.filter(({ group }) => among?.has(group) ?? true)
+  // All that were asked about have been merged into others.
+  if (shards.length === 0) return reached(turn, null, [])
   const standing = new Map<GroupId, StandingShard>()
   let next = 0
   let isOver = false
@@ -70,13 +85,13 @@ function resolveAll(turn: Turn, at: StandsAt, due: Millis, reached: Reached): vo
     const shard = shards[next++]
     if (shard === undefined) return
     const { group, range } = shard
-    const request = { kind: 'resolve', group, revision: at.revision, ranges: [range] } as const
+    const request = { kind: 'resolve', group, revision: at.revision, ranges: exactly(range) } as const
     ask(now, request, due, (later, result) => {
       if (isOver) return
       if (!result.ok && result.error.code === 'staleRoute') {
         isOver = true
         learnRoute(later.state, result.error)
-        standAtCurrent(later, due, reached)
+        standAtCurrent(later, due, reached, among)
         return
       }
       const reply = result.ok ? decodeReply(result.value.body) : null
@@ -89,7 +104,7 @@ function resolveAll(turn: Turn, at: StandsAt, due: Millis, reached: Reached): vo
       askNext(later)
       if (standing.size < shards.length) return
       const all = shards.map(each => standing.get(each.group)!)
-      later.state.standings.push({ at, shards: all, due, reached })
+      later.state.standings.push({ at, shards: all, due, reached, among })
     })
   }
   for (const most = Math.min(shards.length, askedAtOnce(turn)); next < most;) askNext(turn)
@@ -115,11 +130,16 @@ export function driveStandings(turn: Turn): void {
   const standings = state.standings
   state.standings = []
   for (const standing of standings) {
-    if (isThere(state, standing)) standing.reached(turn, standing.at, standing.shards)
+    if (turn.now < standing.due && wasMerged(state, standing))
+      standAtCurrent(turn, standing.due, standing.reached, standing.among)
+    else if (isThere(state, standing)) standing.reached(turn, standing.at, standing.shards)
     else if (turn.now >= standing.due || isLost(state, standing)) standing.reached(turn, null, [])
     else state.standings.push(standing)
   }
 }
+
+const wasMerged = (state: NodeState, { shards }: Standing): boolean =>
+  shards.some(({ group }) => state.replicas.dissolved.has(group) || isAbsorbed(state, group))
 
 function isThere(state: NodeState, { shards }: Standing): boolean {
   return shards.every(({ group, index }) => {

@@ -1,14 +1,46 @@
-import { rangesOverlap, type GroupId, type KeyRange } from '@kvorum/model'
-import type { NodeState } from '../state/state.js'
+import { rangeContains, rangesOverlap, type GroupId, type KeyRange } from '@kvorum/model'
+import type { Group, NodeState } from '../state/state.js'
+import { metaOf } from '../state/membership.js'
 
 /** What a replica has that waits for its first snapshot: rows of no key. */
 export const NO_KEYS: KeyRange = { start: new Uint8Array(0), end: new Uint8Array(0) }
 
-/** Whether another replica of this node has, or may have, rows of the range; or one that goes, and is not cleared. */
+/** The keys that other replicas of this node have, or may have, rows of; also those that left and are not cleared yet. */
+function claimsOfOthers({ replicas, groups }: NodeState, besides: GroupId): KeyRange[] {
+  const claims: KeyRange[] = []
+  for (const { phase, range } of replicas.retired.values()) if (phase === 'clearing') claims.push(range)
+  for (const { id, range } of groups.values()) if (id !== besides && range !== null) claims.push(range)
+  return claims
+}
+
 export const isTaken = (state: NodeState, range: KeyRange, besides: GroupId): boolean =>
-  [...state.replicas.retired.values()].some(
-    retired => retired.phase === 'clearing' && rangesOverlap(retired.range, range),
-  ) ||
-  [...state.groups.values()].some(
-    group => group.id !== besides && group.range !== null && rangesOverlap(group.range, range),
-  )
+  claimsOfOthers(state, besides).some(claim => rangesOverlap(claim, range))
+
+/** Every replica in the store has been found and loaded. */
+export const areClaimsKnown = ({ dormant, groups }: NodeState): boolean =>
+  dormant.search !== 'running' && [...groups.values()].every(isLoaded)
+
+/** Also those that moved away have been found: their rows may still have to be cleared. */
+export const mayClaimMore = (state: NodeState): boolean =>
+  areClaimsKnown(state) && (state.replicas.marks === 'read' || metaOf(state)?.placement.shards.length === 0)
+
+const isLoaded = ({ machine, range, quarantined }: Group): boolean =>
+  range === null || machine.shard !== null || machine.installing || quarantined !== null
+
+/**
+ * Gives a replica that has lost its range all keys that it may have rows of, before these rows are cleared. The map alone
+ * cannot tell: it may be ahead of the splits that were applied here, or behind them. But the first key of a shard never
+ * changes, and its rows end where those of the next replica begin. False: it is too early to tell.
+ */
+export function reclaimRange(state: NodeState, group: Group): boolean {
+  if (!group.rangeLost) return true
+  const start = state.shards.shards.find(shard => shard.group === group.id)?.range.start
+  if (start === undefined || !areClaimsKnown(state)) return false
+  let range: KeyRange = { start, end: null }
+  for (const claim of claimsOfOthers(state, group.id))
+    if (rangesOverlap(claim, range))
+      range = rangeContains(claim, start) ? NO_KEYS : { start, end: claim.start }
+  group.range = range
+  group.rangeLost = false
+  return true
+}

@@ -5,7 +5,7 @@ import { waitForSnapshot } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { createShardHub } from '../watch/hub.js'
-import { isTaken, NO_KEYS } from './claims.js'
+import { areClaimsKnown, isTaken, NO_KEYS } from './claims.js'
 import { takeDormant } from './dormant.js'
 import { emptyGroup, failsClosed } from './groups.js'
 
@@ -20,16 +20,17 @@ export function openMissing(turn: Turn): void {
   const { state } = turn
   const meta = metaOf(state)
   const own = state.groups.get(META_GROUP)
-  if (meta === null || own === undefined || state.dormant.search === 'running') return
+  if (meta === null || own === undefined) return
   const missing = meta.shards.shards.filter(
     ({ group }) => !state.groups.has(group) && mayBeHere(state, meta, group),
   )
-  if (missing.length === 0 || ![...state.groups.values()].every(isLoaded)) return
+  if (missing.length === 0 || !areClaimsKnown(state)) return
   for (const { group, range } of missing) if (!isTaken(state, range, group)) open(turn, group, own)
 }
 
 /** Not a shard that is placed elsewhere, nor one that went from here and is not known to be gone. */
 function mayBeHere({ options, replicas }: NodeState, meta: MetaState, group: GroupId): boolean {
+  if (replicas.dissolved.has(group)) return false
   const placed = placedShard(meta, group)
   if (placed === undefined) return true
   return placed.nodes.includes(options.self) && replicas.marks === 'read' && !replicas.retired.has(group)
@@ -44,6 +45,3 @@ function open(turn: Turn, id: GroupId, meta: Group): void {
   state.hub.shards.set(id, createShardHub([id], 0))
   if (!failsClosed(turn, group)) startRaft(turn, group)
 }
-
-const isLoaded = ({ machine, range, quarantined }: Group): boolean =>
-  range === null || machine.shard !== null || machine.installing || quarantined !== null

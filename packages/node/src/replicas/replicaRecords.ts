@@ -5,6 +5,8 @@ import type { Group } from '../state/state.js'
 /** What a node remembers of replicas that have moved away. */
 export interface Replicas {
   readonly retired: Map<GroupId, Retired>
+  /** Absorbed shards whose replicas ended since this node started. What the log has of them is known again after a restart. */
+  readonly dissolved: Set<GroupId>
   /** Whether the marks of those that went in an earlier life have been read. */
   marks: 'unread' | 'reading' | 'read'
 }
@@ -16,4 +18,4 @@ export interface Retired {
   phase: RetiredMark['phase']
 }
 
-export const createReplicas = (): Replicas => ({ retired: new Map(), marks: 'unread' })
+export const createReplicas = (): Replicas => ({ retired: new Map(), dissolved: new Set(), marks: 'unread' })

@@ -1,5 +1,19 @@
-import { META_GROUP, NO_REPLICA, type GroupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
-import { overlayPut, readRetired, retiredKey, retiredRow, unmarkRetired } from '@kvorum/machine'
+import {
+  groupId,
+  META_GROUP,
+  NO_REPLICA,
+  type GroupId,
+  type StoreAnswer,
+  type StoreNeed,
+} from '@kvorum/model'
+import {
+  CorruptRecordError,
+  overlayPut,
+  readRetired,
+  retiredKey,
+  retiredRow,
+  unmarkRetired,
+} from '@kvorum/machine'
 import type { MetaState, PlacedShard } from '@kvorum/placement'
 import { isMember, step } from '@kvorum/raft'
 import { failCall, type Call } from '../calls/calls.js'
@@ -13,7 +27,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { leaveWatchers, suspendWatchers } from '../watch/watchers.js'
-import { NO_KEYS } from './claims.js'
+import { NO_KEYS, reclaimRange } from './claims.js'
 import { leadershipLost } from './leadership.js'
 import type { Retired } from './replicaRecords.js'
 
@@ -80,10 +94,25 @@ const isEmpty = ({ machine, installing, raft }: Group): boolean =>
 function retire(turn: Turn, group: Group): void {
   const { state } = turn
   const { id } = group
+  const wasEmpty = isEmpty(group) && !group.rangeLost
+  if (!reclaimRange(state, group)) return
   // A split may have made it smaller since it came here.
   const range = group.machine.shard?.range ?? group.range
   if (id === META_GROUP || range === null) return
   note(turn, 'info', 'A shard replica moved to another node: deleting its data here', { group: id })
+  closeReplica(turn, group)
+  // A newcomer begins with every shard that there is: of those that are not for it nothing has come.
+  const retired: Retired = { group, range, phase: wasEmpty ? 'gone' : 'clearing' }
+  state.replicas.retired.set(id, retired)
+  if (wasEmpty) return
+  overlayPut(state.overlay, retiredRow(id, { phase: 'clearing', range }, state.options.checksum))
+  afterNextSync(turn, later => clear(later, id, retired))
+}
+
+/** Takes the replica out of everything that this node does. Its rows stay. */
+export function closeReplica(turn: Turn, group: Group): void {
+  const { state } = turn
+  const { id } = group
   suspendWatchers(turn, group)
   leaveWatchers(turn, group)
   dropTasks(turn, id)
@@ -99,17 +128,10 @@ function retire(turn: Turn, group: Group): void {
   group.knownLeader = NO_REPLICA
   // A write that is under way may still end: nothing is applied by it.
   if (group.raft !== null) step(group.raft, { kind: 'stateLost' })
-  const wasEmpty = isEmpty(group)
   group.installing = null
   forgetState(group.machine)
   resetApplying(group.applying)
-  // A newcomer begins with every shard that there is: of those that are not for it nothing has come.
-  const retired: Retired = { group, range, phase: wasEmpty ? 'gone' : 'clearing' }
-  state.replicas.retired.set(id, retired)
   sendElsewhere(turn, group)
-  if (wasEmpty) return
-  overlayPut(state.overlay, retiredRow(id, { phase: 'clearing', range }, state.options.checksum))
-  afterNextSync(turn, later => clear(later, id, retired))
 }
 
 /** Whoever asked for something goes where the shard is now; of what was proposed nobody here will hear. */
@@ -144,7 +166,9 @@ function readMarks(turn: Turn, meta: MetaState): void {
   const { replicas } = state
   if (replicas.marks === 'reading') return
   replicas.marks = 'reading'
-  const groups = meta.shards.shards.map(({ group }) => group).filter(group => !state.groups.has(group))
+  // Also of shards that are no longer on the map, because they were merged.
+  const all = Array.from({ length: meta.nextGroup - 1 }, (_, at) => groupId(at + 1))
+  const groups = all.filter(group => !state.groups.has(group))
   runTask(turn, {
     group: META_GROUP,
     view: null,
@@ -153,11 +177,11 @@ function readMarks(turn: Turn, meta: MetaState): void {
       replicas.marks = 'read'
       groups.forEach((group, at) => {
         const row = rows[at] ?? null
-        if (row === null || state.groups.has(group)) return
-        const { phase, range } = readRetired(group, row, state.options.checksum)
-        const retired: Retired = { group: null, range, phase }
+        if (row === null || state.groups.has(group) || replicas.dissolved.has(group)) return
+        const retired = retiredBy(state, group, row)
+        if (retired === null) return
         replicas.retired.set(group, retired)
-        if (phase === 'clearing') clear(later, group, retired)
+        if (retired.phase === 'clearing') clear(later, group, retired)
       })
     },
     failed: () => {
@@ -165,6 +189,16 @@ function readMarks(turn: Turn, meta: MetaState): void {
     },
     holdsLayers: false,
   })
+}
+
+/** Null: the mark is damaged. The search of the store finds such a replica, and starts it without a state. */
+function retiredBy({ options }: NodeState, group: GroupId, mark: Uint8Array): Retired | null {
+  try {
+    return { group: null, ...readRetired(group, mark, options.checksum) }
+  } catch (error) {
+    if (error instanceof CorruptRecordError) return null
+    throw error
+  }
 }
 
 function* readRows(

@@ -17,6 +17,7 @@ import {
   finishInstall as unmarkInstalling,
   overlayBytes,
   overlayPut,
+  unmarkRetired,
 } from '@kvorum/machine'
 import { loadMetaKeys } from '@kvorum/placement'
 import { encodeConfig } from '@kvorum/raft'
@@ -34,7 +35,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync, isWhole } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { restartWatchers, suspendWatchers } from '../watch/watchers.js'
-import { isTaken } from './claims.js'
+import { isTaken, mayClaimMore, reclaimRange } from './claims.js'
 
 /**
  * Replacing a shard's state by a snapshot, in persisted steps: mark the shard as half-installed, clear its old
@@ -72,7 +73,10 @@ export function beginInstall(
 ): void {
   const from = nodeOfReplica(group, offer.from)
   if (from === null || group.installing !== null || group.repairs.givenUp) return
-  const { quarantined } = group
+  const { quarantined, rangeLost } = group
+  if (!reclaimRange(turn.state, group)) return
+  // The damaged row may have been this mark, which clearing leaves alone.
+  if (rangeLost) overlayPut(turn.state.overlay, unmarkRetired(group.id))
   const why = quarantined === null ? 'is behind the purged log, or has no data' : 'is damaged'
   note(turn, 'info', `Installing a snapshot: this replica ${why}`, {
     group: group.id,
@@ -140,6 +144,10 @@ function fitsHere(turn: Turn, group: Group, installing: Installing, meta: Snapsh
     return false
   }
   if (rangeCovers(group.range, range)) return true
+  if (!mayClaimMore(turn.state)) {
+    giveUp(turn, group)
+    return false
+  }
   group.range = range
   installing.phase = 'clearing'
   installing.asked = false

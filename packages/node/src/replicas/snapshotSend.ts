@@ -1,7 +1,7 @@
 import {
   ALL_KEYS,
   isAllKeys,
-  rangeCovers,
+  isSameRange,
   type NodeId,
   type ReplicaId,
   type SnapshotMeta,
@@ -93,7 +93,7 @@ export function receivePull(
     candidate =>
       candidate.group === group && candidate.node === from && (streamId === 0 || candidate.id === streamId),
   )
-  const isOld = found !== undefined && streamId === 0 && isOfBeforeSplit(found)
+  const isOld = found !== undefined && streamId === 0 && isOfOtherKeys(found)
   // Raft orders another one.
   if (isOld) failStream(turn, found)
   const stream = isOld ? undefined : found
@@ -119,11 +119,11 @@ export function receivePull(
   }
 }
 
-/** Whoever has the right half of the split already gives such a snapshot up, and would be offered it for ever. */
-function isOfBeforeSplit({ source, group, busy }: SnapshotStream): boolean {
+/** Whoever knows of the split or the merge already gives such a snapshot up, and would be offered it for ever. */
+function isOfOtherKeys({ source, group, busy }: SnapshotStream): boolean {
   const now = group.range
   if (busy || source === null || now === null) return false
-  return !rangeCovers(now, source.meta.range ?? ALL_KEYS)
+  return !isSameRange(now, source.meta.range ?? ALL_KEYS)
 }
 
 /** A stream is opened once; its first chunk may be asked for again by whoever has not heard its number. */

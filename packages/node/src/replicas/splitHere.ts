@@ -35,6 +35,8 @@ export function splitHere(turn: Turn, left: Group, index: Index, machine: Machin
   const right = known ? null : addRight(turn, left, machine)
   splitMerged(turn, { group: left.id, index, epoch: machine.epoch, right: machine.group })
   if (right === null || failsClosed(turn, right)) return
+  // It only holds its rows, until they are deleted.
+  if (state.replicas.dissolved.has(right.id)) return
   startRaft(turn, right)
   for (const { from, message } of takeEarly(state, right.id, turn.now)) {
     right.heard.set(message.from, from)

@@ -1,5 +1,7 @@
 import {
   commandHeader,
+  isPoint,
+  isPrepare,
   FIRST_LEVEL,
   LIMITS,
   META_GROUP,
@@ -9,26 +11,28 @@ import {
   type NodeId,
   type Term,
 } from '@kvorum/model'
-import { decodeMetaCommand, metaCommandLevel, routeRanges } from '@kvorum/placement'
+import { decodeMetaCommand, metaCommandLevel, routeRanges, shardOf } from '@kvorum/placement'
 import { failCall, finishCall, openCall, type Call } from '../calls/calls.js'
 import { rangesOf } from '../calls/commands.js'
 import { canForwardTo, forwardCall, takeBack } from '../calls/forwarding.js'
 import { callMoved } from '../calls/moved.js'
 import { isElsewhere, noteRemote, placeElsewhere } from '../calls/remotes.js'
-import { hasKeysOf, learnRoute } from '../calls/routing.js'
+import { awaitsMerge, hasKeysOf, learnRoute } from '../calls/routing.js'
 import { awaitLeader, enterStage } from '../calls/stages.js'
 import { moveLeader } from '../consensus/moveLeader.js'
 import { revokeLease } from '../leases/revoke.js'
 import { hashForCall } from '../reads/hashing.js'
+import { answersAged } from '../reads/agedReads.js'
 import { readLocally } from '../reads/localReads.js'
 import { readAtOneRevision } from '../reads/oracleReads.js'
+import { answersRecently } from '../reads/recentRevision.js'
 import { hasReadNewer, queueRead, readAt } from '../reads/reads.js'
 import { compactShards } from '../revisions/compactShards.js'
 import { queueResolve } from '../revisions/leaderRevisions.js'
 import { queueForOracle } from '../revisions/oracle.js'
 import { noteDemand } from '../shards/demand.js'
 import { isUnchecked } from '../state/checking.js'
-import { inOracleMode, leaderNode, leads, levelInUse } from '../state/membership.js'
+import { inOracleMode, isAbsorbed, leaderNode, leads, levelInUse } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
 import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
@@ -39,6 +43,8 @@ import { refusedByGuard } from './guard.js'
 import { judgeMemberCommand } from './memberJudgement.js'
 import { refuseWrite } from './spaceRefusals.js'
 import { takeRequest } from './takenRequests.js'
+import { whyTooLarge } from '../shards/mergeView.js'
+import { answersSerializably } from '../reads/serializableReads.js'
 
 /**
  * The way of a request:
@@ -49,7 +55,10 @@ import { takeRequest } from './takenRequests.js'
  *                                    --> not all members know such a command: wait in levels.ts until they do
  */
 export function receiveRequest(turn: Turn, id: number, request: ClientRequest, due: number): void {
-  const call = openCall(turn, { kind: 'client', id }, request, due)
+  const isAged = request.kind === 'read' && request.maxAgeMs !== undefined
+  // Its client may have somebody else to ask.
+  const soon = isAged ? turn.now + turn.state.options.electionTimeoutMs * 2 : Infinity
+  const call = openCall(turn, { kind: 'client', id }, request, Math.min(due, soon))
   if (call === null) return
   if (turn.state.draining) failCall(turn, call, 'stopped')
   else routeCall(turn, call)
@@ -186,9 +195,17 @@ function placeAt(turn: Turn, id: GroupId, call: Call): void {
 function notHere(turn: Turn, id: GroupId, call: Call): void {
   // A hash is of the asked node's own rows; see hashing.ts.
   if (call.request.kind === 'hashKv') failCall(turn, call, 'unhealthy')
+  else if (isAbsorbed(turn.state, id)) refuseAbsorbed(turn, call)
   else if (isElsewhere(turn.state, id)) placeElsewhere(turn, id, call)
   else if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
   else turn.state.unplaced.push(call)
+}
+
+/** Another node may not know of the merge yet: it waits and asks again, as it does for a leader. */
+function refuseAbsorbed(turn: Turn, call: Call): void {
+  if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
+  else if (call.request.kind === 'moveLeader') failCall(turn, call, 'shardNotFound')
+  else callMoved(turn, null, call)
 }
 
 /** Of a client that this node serves: reads of a cluster with an oracle. */
@@ -200,7 +217,7 @@ const isTakenApart = (state: Turn['state'], { origin, request }: Call): boolean 
 function takeApart(turn: Turn, call: Call): void {
   const { request } = call
   if (request.kind === 'compact') compactShards(turn, call, request)
-  else readAtOneRevision(turn, call)
+  else if (!answersRecently(turn, call) && !answersSerializably(turn, call)) readAtOneRevision(turn, call)
 }
 
 function groupOf(turn: Turn, call: Call): GroupId | null {
@@ -230,6 +247,8 @@ function groupOf(turn: Turn, call: Call): GroupId | null {
     case 'read': {
       if (shards.shards.length === 1) return shards.shards[0]!.group
       const ranges = request.kind === 'write' ? request.ranges : rangesOf(request.op)
+      const first = ranges.length === 1 ? shardOf(shards, ranges[0]!.start) : null
+      if (first !== null && isPoint(ranges[0]!)) return first.group
       const parts = routeRanges(shards, ranges)
       if (parts.length > 1) {
         // This node has heard of the first split before its log says that the oracle gives revisions now.
@@ -257,13 +276,21 @@ export function retryUnplaced(turn: Turn): void {
 
 /** The call's group is known: do it here, or where its leader is. */
 export function placeCall(turn: Turn, group: Group, call: Call): void {
+  if (isAbsorbed(turn.state, group.id)) {
+    refuseAbsorbed(turn, call)
+    return
+  }
   if (group.quarantined !== null) {
-    failCall(turn, call, 'quarantined', 'notApplied', group.quarantined)
+    // A shard's leader that is refused revisions asks again at once, so a refusal here would never let the turn end.
+    if (call.request.kind === 'oracle' && call.origin.kind === 'own') sendToLeader(turn, group, call)
+    else failCall(turn, call, 'quarantined', 'notApplied', group.quarantined)
     return
   }
   const { request } = call
-  if (!hasKeysOf(group, request)) callMoved(turn, group, call)
-  else if (isUnchecked(group) && request.kind !== 'hashKv' && isAsked(call)) {
+  if (!hasKeysOf(group, request)) {
+    if (awaitsMerge(turn.state, group)) awaitLeader(turn, group, call)
+    else callMoved(turn, group, call)
+  } else if (isUnchecked(group) && request.kind !== 'hashKv' && isAsked(call)) {
     if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
     else awaitLeader(turn, group, call)
   } else if (request.kind === 'hashKv') hashForCall(turn, group, call, request.revision)
@@ -272,6 +299,7 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   else if (request.kind === 'read' && request.at !== undefined) readAt(turn, group, call, request.at.index)
   else if (isSerializable(request) && hasReadNewer(group)) askFilled(turn, group, call)
   else if (isSerializable(request)) readLocally(turn, group, call)
+  else if (answersAged(turn, group, call)) return
   else if (request.kind === 'read' || request.kind === 'barrier') queueRead(turn, group, call)
   else if (request.kind === 'moveLeader') askToMoveLeader(turn, group, call, request)
   else if (request.kind === 'transaction' && isOfOtherTerm(group, request.term))
@@ -329,6 +357,14 @@ const isAsked = ({ origin }: Call): boolean =>
 
 function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
   if (isLeftOut(turn, group, call)) return
+  if (
+    turn.now < group.refusesPreparesUntil &&
+    call.request.kind === 'transaction' &&
+    isPrepare(call.request.command)
+  ) {
+    failCall(turn, call, 'shardBusy')
+    return
+  }
   if (lacksSession(group, call.request)) {
     borrowSession(turn, group, call)
     return
@@ -351,6 +387,12 @@ function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
       : null
   if (refusal !== null) {
     failCall(turn, call, refusal)
+    return
+  }
+  const tooLarge =
+    request.kind === 'meta' ? whyTooLarge(turn.state, decodeMetaCommand(request.command)) : null
+  if (tooLarge !== null) {
+    failCall(turn, call, 'mergeRefused', 'notApplied', tooLarge)
     return
   }
   if (request.kind === 'leaseRevoke') {

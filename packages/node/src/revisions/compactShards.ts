@@ -49,12 +49,18 @@ const compactedHere = ({ state }: Turn): Revision =>
 function decide(
   turn: Turn,
   call: Call,
-  { revision, physical }: CompactRequest,
+  asked: CompactRequest,
   header: { readonly revision: Revision; readonly term: number },
 ): void {
+  const { revision, physical } = asked
   const command = encodeMetaCommand({ kind: 'compact', revision })
   call.mayHaveEffect = true
   askPart(turn, call, { kind: 'meta', command }, META_GROUP, (later, result) => {
+    if (!result.ok && result.error.code === 'shardBusy') {
+      // Shards are being merged.
+      after(later, later.state.options.heartbeatMs, now => decide(now, call, asked, header))
+      return
+    }
     if (!result.ok) {
       finishCall(later, call, result)
       return

@@ -1,10 +1,8 @@
 import {
-  decodeReply,
   encodeReply,
   META_GROUP,
   refuse,
   type ClientRequest,
-  type ClientResult,
   type Entry,
   type GroupId,
   type Index,
@@ -36,10 +34,10 @@ import {
   type LeaderRevisions,
   type RevisionAsk,
 } from '@kvorum/placement'
-import { answerCall, finishCall, openCall, type Call } from '../calls/calls.js'
+import { answerCall, finishCall, type Call } from '../calls/calls.js'
 import { hasKeysOf, routeOf } from '../calls/routing.js'
 import { awaitLeader } from '../calls/stages.js'
-import { noteOracleTerm, oracleTerm } from '../state/headers.js'
+import { oracleTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
 import { takeId, type Group, type Turn } from '../state/state.js'
 
@@ -56,6 +54,8 @@ export interface Stamping {
   splits: { readonly term: Term; readonly entries: number; readonly last: Index }
   /** Transactions prepared here whose end is proposed and not applied; some of them may be over. */
   ending: readonly TransactionId[]
+  /** When revisions were last asked for. */
+  askedAt: number
 }
 
 export const createStamping = (): Stamping => ({
@@ -63,6 +63,7 @@ export const createStamping = (): Stamping => ({
   resolves: new Map(),
   splits: { term: 0, entries: 0, last: 0 },
   ending: [],
+  askedAt: 0,
 })
 
 /** This node leads the shard, or the shard that it leads has left dense mode. */
@@ -110,21 +111,26 @@ function rangesTouched(group: Group, request: ClientRequest): readonly KeyRange[
 
 /** Asks for all that wait, in one question. */
 export function driveStamping(turn: Turn, group: Group): void {
-  if (group.revisions === null) return
+  if (group.revisions === null || group.revisions.queued.length === 0) return
+  if (gathersWrites(turn, group, group.revisions)) return
   dropAbandoned(group)
   const { leader, ask } = askRevisions(group.revisions, group.machine.revisions.transactions)
   group.revisions = leader
   if (leader.open) for (const { write } of leader.queued) waitsForLock(group, write)
   if (ask === null) return
-  const request = { kind: 'oracle', ask: { kind: 'alloc', count: ask.count } } as const
-  const due = turn.now + turn.state.options.electionTimeoutMs * 2
-  const { id } = group
-  const done = (later: Turn, result: ClientResult): void => {
-    revisionsArrived(later, id, ask, result)
-  }
-  const call = openCall(turn, { kind: 'own', done }, request, due)
-  if (call !== null) turn.routing.push(call)
+  group.stamping.askedAt = turn.now
+  turn.state.asks.waiting.push({
+    count: ask.count,
+    done: (later, first) => revisionsArrived(later, group.id, ask, first),
+  })
 }
+
+/** Every batch costs messages of its own, so writes gather while one is under way, unless that takes long. */
+const gathersWrites = (
+  { now, state }: Turn,
+  { stamping }: Group,
+  { asks, pending }: LeaderRevisions,
+): boolean => asks.length + pending.length > 0 && now - stamping.askedAt < state.options.heartbeatMs / 2
 
 /** When the locks are gone it goes first (transactions/lockOrder.ts). */
 function waitsForLock({ stamping }: Group, write: number): void {
@@ -145,17 +151,15 @@ function dropAbandoned(group: Group): void {
 }
 
 /** The oracle's answer, or that there is none. One to an earlier leadership is nobody's. */
-function revisionsArrived(turn: Turn, id: GroupId, asked: RevisionAsk, result: ClientResult): void {
+function revisionsArrived(turn: Turn, id: GroupId, asked: RevisionAsk, first: Revision | null): void {
   const group = turn.state.groups.get(id)
   if (group === undefined || group.revisions === null || group.revisions.term !== asked.term) return
   turn.touched.add(group)
-  const reply = result.ok ? decodeReply(result.value.body) : null
-  if (!result.ok || reply?.kind !== 'block') {
+  if (first === null) {
     group.revisions = askFailed(group.revisions, asked.ask)
     return
   }
-  noteOracleTerm(turn.state, result.value.header.term)
-  const { first, count } = reply
+  const { count } = asked
   const { leader, propose } = takeBlock(group.revisions, { term: asked.term, ask: asked.ask, first, count })
   group.revisions = leader
   for (const { write, revision } of propose) {

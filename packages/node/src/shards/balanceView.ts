@@ -1,22 +1,23 @@
-import { LIMITS, type GroupId, type Millis, type NodeId, type SplitStep } from '@kvorum/model'
+import { LIMITS, type GroupId, type Millis, type NodeId, type ShardStep } from '@kvorum/model'
 import {
   canDrain,
-  isMoving,
-  operationOn,
+  isBusy,
   planBalance,
   planLeaders,
   wantedNodes,
+  zoneKey,
+  zoneOf,
   type BalanceCluster,
   type BalanceNode,
   type BalancePolicy,
-  type BalanceStep,
   type HeldLeader,
   type MetaState,
 } from '@kvorum/placement'
-import { leaderNode } from '../state/membership.js'
+import { leaderNode, shouldNotLead } from '../state/membership.js'
 import type { NodeState, Turn } from '../state/state.js'
 import type { BalanceOptions } from '../state/types.js'
 import { splitsOf } from './splitView.js'
+import { mergeStepOf } from './mergeView.js'
 
 /** The cluster as this node sees it, for the balancer. */
 export interface Balancing {
@@ -48,6 +49,7 @@ export const DEFAULT_BALANCE: BalanceOptions = {
   transfersMax: 16,
   holdLeaderMs: 3_600_000,
   splitBytes: null,
+  mergeBytes: 0,
   tellLoadsMs: 5_000,
   busyRequests: 1_000,
   hotForMs: 60_000,
@@ -59,14 +61,21 @@ export function planOf(
   meta: MetaState,
   now: Millis,
   balance: BalanceOptions = DEFAULT_BALANCE,
-): (BalanceStep | SplitStep)[] {
+): ShardStep[] {
   const cluster = clusterOf(state, meta, now)
   const policy = policyOf(meta, balance)
   const splits = splitsOf(state, meta, now, balance)
-  if (meta.placement.replicas > 0) return [...planBalance(cluster, policy), ...splits]
   // The leadership of an only shard follows the meta group's.
-  return cluster.shards.length > 1 ? [...planLeaders(cluster, policy), ...splits] : splits
+  if (meta.placement.replicas === 0 && cluster.shards.length === 1) return splits
+  const steps = [...(meta.placement.replicas > 0 ? planBalance : planLeaders)(cluster, policy), ...splits]
+  const merge = steps.every(({ reason }) => CAN_WAIT.has(reason))
+    ? mergeStepOf(state, meta, cluster, now)
+    : null
+  // Evening out would move apart what is brought together.
+  return merge === null ? steps : [merge, ...steps.filter(({ kind }) => kind === 'transfer')]
 }
+
+const CAN_WAIT: ReadonlySet<ShardStep['reason']> = new Set(['replicasUneven', 'bytesUneven', 'leadersUneven'])
 
 /** Whether what the node holds has somewhere else to go. */
 export function mayDrain(state: NodeState, meta: MetaState, now: Millis, node: NodeId): boolean {
@@ -135,7 +144,9 @@ function clusterOf(state: NodeState, meta: MetaState, now: Millis): BalanceClust
       missingMs: seen?.present === true ? 0 : forMs,
       draining: meta.placement.draining.includes(id),
       learner,
+      slow: id === state.options.self ? shouldNotLead(state) : now < (state.peers.get(id)?.slowUntil ?? 0),
       full: meta.alarms.active.some(({ member, alarm }) => member === id && alarm === 'noSpace'),
+      zone: zoneKey(zoneOf(meta, id)),
     }
   })
   const shards = meta.shards.shards.map(({ group }) => {
@@ -143,7 +154,7 @@ function clusterOf(state: NodeState, meta: MetaState, now: Millis): BalanceClust
     return {
       group,
       replicas: wantedNodes(meta, group),
-      settled: !isMoving(meta, group) && operationOn(meta, group) === undefined,
+      settled: !isBusy(meta, group),
       leader,
       led: isLed(state, group),
       held: isHeld(meta, group, leader),

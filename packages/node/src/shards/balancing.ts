@@ -1,5 +1,5 @@
-import { META_GROUP, type GroupId, type SplitStep } from '@kvorum/model'
-import { replicasAfter, wantedNodes, type BalanceStep, type MetaState } from '@kvorum/placement'
+import { META_GROUP, type GroupId, type MergeStep, type ShardStep, type SplitStep } from '@kvorum/model'
+import { MERGES_FROM_LEVEL, replicasAfter, wantedNodes, type MetaState } from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
 import { leads, metaOf } from '../state/membership.js'
@@ -62,10 +62,14 @@ function lookFor(turn: Turn, meta: MetaState, group: GroupId): void {
 }
 
 /** Moves are decided one after the other; the next one when the log has this one. */
-function begin(turn: Turn, meta: MetaState, step: BalanceStep | SplitStep): void {
+function begin(turn: Turn, meta: MetaState, step: ShardStep): void {
   const { state } = turn
   if (step.kind === 'split') {
     beginSplit(turn, meta, step)
+    return
+  }
+  if (step.kind === 'merge') {
+    beginMerge(turn, meta, step)
     return
   }
   const facts = { group: step.group, reason: step.reason, to: (step.to ?? 0n).toString(16) }
@@ -88,4 +92,12 @@ function beginSplit(turn: Turn, { auth }: MetaState, { group, at, reason }: Spli
   if (turn.now < turn.state.metaCommandUntil) return
   note(turn, 'info', 'A shard is to be split', { group, reason })
   proposeMeta(turn, { kind: 'splitShard', at, group }, auth.enabled ? auth.fence : null)
+}
+
+function beginMerge(turn: Turn, { auth, level }: MetaState, { group, right, reason }: MergeStep): void {
+  const { levels, metaCommandUntil } = turn.state
+  levels.wanted = Math.max(levels.wanted, MERGES_FROM_LEVEL)
+  if (level < MERGES_FROM_LEVEL || turn.now < metaCommandUntil) return
+  note(turn, 'info', 'Two shards are to be merged', { group, right, reason })
+  proposeMeta(turn, { kind: 'mergeShards', groups: [group, right] }, auth.enabled ? auth.fence : null)
 }

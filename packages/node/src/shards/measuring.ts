@@ -46,7 +46,8 @@ export function bytesOf(
 const isOutdated = (known: Measurement, bytes: number, bytesMax: number): boolean =>
   known.bytes <= bytesMax || bytes > known.bytes * READ_AGAIN_FACTOR
 
-export function driveMeasuring(turn: Turn, bytesMax: number): void {
+/** `merges`: small shards are merged, so it also matters which ones only seem small or large. */
+export function driveMeasuring(turn: Turn, bytesMax: number, merges: boolean): void {
   const { state } = turn
   const { measuring } = state.loads
   for (const id of measuring.measured.keys()) {
@@ -57,10 +58,16 @@ export function driveMeasuring(turn: Turn, bytesMax: number): void {
   for (const group of state.groups.values()) {
     const { shard, installing } = group.machine
     if (shard === null || installing || group.quarantined !== null || !leads(group)) continue
-    if (!wantsMeasuring(measuring, shard, bytesMax)) continue
+    if (!wantsMeasuring(measuring, shard, bytesMax) && !(merges && isEstimated(measuring, shard))) continue
     measure(turn, group, shard)
     return
   }
+}
+
+/** A count that began too low stops at zero, so it no longer tells how much has been freed. */
+function isEstimated({ measured }: Measuring, { group, epoch, logicalBytes }: Machine): boolean {
+  const known = measured.get(group)
+  return known?.epoch === epoch ? logicalBytes < known.counted / 4 : epoch > 1
 }
 
 function wantsMeasuring(measuring: Measuring, shard: Machine, bytesMax: number): boolean {

@@ -21,6 +21,8 @@ export interface ShardLoads {
 
 export interface ToldLoad extends ShardLoad {
   readonly at: Millis
+  /** Since when it has had this epoch and few requests. */
+  readonly quietSince: Millis
 }
 
 export const createShardLoads = (): ShardLoads => ({
@@ -32,19 +34,21 @@ export const createShardLoads = (): ShardLoads => ({
 
 /** A smaller part of the requests would be no relief: a single key that is asked for more than the rest. */
 const LEAST_SHARE_OF_REQUESTS = 0.25
+/** Of the requests of a busy shard: two quiet ones together are far from being split for their load. */
+const QUIET_SHARE = 0.125
 /** Reports that are older than so many times their distance say nothing any more. */
 const STALE_AFTER = 3
 
 export function driveShardLoads(turn: Turn, meta: MetaState): void {
   const { state, now } = turn
   const { balance } = state.options
-  const bytesMax = splitBytesOf(meta, balance)
+  const bytesMax = splitBytesOf(meta, balance) || Infinity
   const { loads } = state
-  if (balance === undefined || bytesMax === 0) {
+  if (balance === undefined || (bytesMax === Infinity && balance.mergeBytes === 0)) {
     if (loads.told.size > 0) loads.told.clear()
     return
   }
-  driveMeasuring(turn, bytesMax)
+  driveMeasuring(turn, bytesMax, balance.mergeBytes > 0 && meta.shards.shards.length > 1)
   if (now < loads.due) return
   loads.due = now + balance.tellLoadsMs
   forget(turn, meta, balance.tellLoadsMs * STALE_AFTER)
@@ -60,7 +64,13 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
 export function receiveLoads({ state, now }: Turn, loads: readonly ShardLoad[]): void {
   // Until the next look: shards that are on no map are forgotten.
   if (state.loads.told.size > LIMITS.shardsMax) return
-  for (const load of loads) state.loads.told.set(load.group, { ...load, at: now })
+  const quietRequests = (state.options.balance?.busyRequests ?? 0) * QUIET_SHARE
+  for (const load of loads) {
+    const before = state.loads.told.get(load.group)
+    const quietSince =
+      before?.epoch === load.epoch && load.requests <= quietRequests ? before.quietSince : now
+    state.loads.told.set(load.group, { ...load, at: now, quietSince })
+  }
 }
 
 function forget({ state, now }: Turn, meta: MetaState, staleMs: Millis): void {

@@ -1,5 +1,5 @@
 import type { GroupId, Millis, NodeId, ShardNodeView, ShardPlan, ShardsView, ShardView } from '@kvorum/model'
-import { operationOn, type MetaState } from '@kvorum/placement'
+import { isMerging, operationOn, type MetaState } from '@kvorum/placement'
 import { metaOf } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
 import { DEFAULT_BALANCE, leaderOf, planOf } from './balanceView.js'
@@ -24,7 +24,7 @@ export function shardsViewOf(state: NodeState): ShardsView | null {
       operation:
         split !== undefined
           ? { kind: 'split', at: split.at, right: split.right }
-          : { kind: placed?.settled === false ? 'move' : 'none' },
+          : { kind: isMerging(meta, group) ? 'merge' : placed?.settled === false ? 'move' : 'none' },
     }
   })
   return {

@@ -1,5 +1,5 @@
 import { LIMITS, type Millis, type SplitStep } from '@kvorum/model'
-import { isMoving, operationOn, planSplits, type MetaState } from '@kvorum/placement'
+import { isBusy, planSplits, type MetaState } from '@kvorum/placement'
 import type { NodeState } from '../state/state.js'
 import type { BalanceOptions } from '../state/types.js'
 
@@ -31,7 +31,7 @@ export function splitsOf(
     const heat = heats.get(group)
     return {
       group,
-      settled: !isMoving(meta, group) && operationOn(meta, group) === undefined,
+      settled: !isBusy(meta, group),
       bytes: known?.bytes ?? 0,
       bytesMiddle: known?.bytesMiddle ?? null,
       hotForMs: heat?.epoch === epoch ? now - heat.since : 0,

@@ -14,7 +14,7 @@ import {
   type ShardCommand,
   type Term,
 } from '@kvorum/model'
-import type { Prefetched, Worked } from '@kvorum/machine'
+import type { Machine, Prefetched, Worked } from '@kvorum/machine'
 import { decodeMetaCommand, metaCommandLevel } from '@kvorum/placement'
 
 /**
@@ -36,6 +36,8 @@ export interface Applying {
   hidden: Hidden | null
   /** When the entry at `at` was taken up: with the first of a batch that is when its rows were asked for. */
   since: Millis
+  /** Since when that entry has waited for the shard that it absorbs; null: it does not. */
+  lacksRightSince: Millis | null
 }
 
 export class Pending {
@@ -45,6 +47,8 @@ export class Pending {
   prefetched: Prefetched | null = null
   /** The lease that it ended, as it turned out when it was carried out; null: none. */
   endsLease: LeaseId | null = null
+  /** The frozen shard that it absorbs; null: none. */
+  right: Machine | null = null
   #decoded: Decoded | null
 
   constructor(entry: Entry, put: PlainPut | null, decoded: Decoded | null) {
@@ -139,6 +143,7 @@ export const createApplying = (): Applying => ({
   waiting: false,
   hidden: null,
   since: 0,
+  lacksRightSince: null,
 })
 
 /** The state that it was working on is gone. */

@@ -60,6 +60,13 @@ export const createGroupMachine = (kind: GroupMachine['kind']): GroupMachine => 
   installing: false,
 })
 
+/** It takes no more writes, and waits to be absorbed. */
+export const isFrozen = ({ revisions }: GroupMachine): boolean => revisions.transactions.frozen === true
+
+/** Of a shard: it is loaded here, and can be trusted. */
+export const hasState = ({ machine, quarantined }: Group): boolean =>
+  machine.shard !== null && !machine.installing && quarantined === null
+
 export const shardOfGroup = (group: Group): Machine | null => group.machine.shard
 
 /** Reads what the store remembers; where it remembers nothing, the group begins as the bootstrap says. */
@@ -110,7 +117,9 @@ function* loadShard(
     counts: state.operations,
     ...(longCommand === undefined ? {} : { longCommand }),
   }
-  const loaded = yield* loadMachine(options)
+  const mayBeNew = descriptor !== undefined && bootstrap.mapChanged !== true && !hasForgotten(group)
+  // A snapshot may be of a shard that has applied nothing yet.
+  const loaded = yield* loadMachine(options, !mayBeNew && group.installing === null)
   // On the map since a change, and not here: made by a split that lies ahead in a log, or come by a snapshot.
   if (loaded === null && bootstrap.mapChanged === true) return
   // On its way to here, and nothing of it has come: where it begins is elsewhere.

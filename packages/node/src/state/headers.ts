@@ -1,4 +1,4 @@
-import { META_GROUP, type Revision, type Term } from '@kvorum/model'
+import { META_GROUP, type Millis, type ReplyHeader, type Revision, type Term } from '@kvorum/model'
 import { inOracleMode } from './membership.js'
 import type { Group, NodeState } from './state.js'
 
@@ -6,16 +6,23 @@ import type { Group, NodeState } from './state.js'
 export interface Seen {
   /** Handed out, for whichever shard. */
   revision: Revision
+  /** In the header of an answer to a client. */
+  told: Revision
   /** Seen or sent in a header. */
   term: Term
   /** The meta group's, as the oracle's answers carried it; 0: none has. */
   oracleTerm: Term
 }
 
-export const createSeen = (): Seen => ({ revision: 0, term: 0, oracleTerm: 0 })
+export const createSeen = (): Seen => ({ revision: 0, told: 0, term: 0, oracleTerm: 0 })
 
 export function noteSeen({ seen }: NodeState, revision: Revision): void {
   seen.revision = Math.max(seen.revision, revision)
+}
+
+export function noteTold(state: NodeState, revision: Revision): void {
+  noteSeen(state, revision)
+  state.seen.told = Math.max(state.seen.told, revision)
 }
 
 /** The meta group's term as a confirmation of its leader carried it. */
@@ -36,3 +43,7 @@ export function headerTerm(state: NodeState): Term {
   const first = state.shards.shards[0]
   return first === undefined ? 0 : (state.groups.get(first.group)?.raft?.term ?? 0)
 }
+
+/** In whole milliseconds, and never less than it was. */
+export const agedHeader = (revision: Revision, term: Term, ageMs: Millis): ReplyHeader =>
+  ageMs === 0 ? { revision, term } : { revision, term, ageMs: Math.ceil(ageMs) }

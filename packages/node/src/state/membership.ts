@@ -1,5 +1,5 @@
 import { FIRST_LEVEL, META_GROUP, type Level, type Member, type NodeId, type ReplicaId } from '@kvorum/model'
-import { membersIn, type MetaState } from '@kvorum/placement'
+import { membersIn, wasAbsorbed, type MetaState } from '@kvorum/placement'
 import type { Group, NodeState } from './state.js'
 
 /** On which node a replica of this group lives; null when the configuration does not name it and nobody spoke for it. */
@@ -29,6 +29,12 @@ export const leads = (group: Group): boolean => group.raft?.role === 'leader'
 export const metaOf = (state: NodeState): MetaState | null =>
   state.groups.get(META_GROUP)?.machine.meta ?? null
 
+/** Whether the shard was merged into another one, as far as this node has applied the meta group. */
+export function isAbsorbed(state: NodeState, id: Group['id']): boolean {
+  const meta = metaOf(state)
+  return meta !== null && wasAbsorbed(meta, id)
+}
+
 /** What all members know, as far as this node has applied it: it may be used. */
 export const levelInUse = (state: NodeState): Level => metaOf(state)?.level ?? FIRST_LEVEL
 
@@ -43,6 +49,10 @@ export function membersOf(state: NodeState): Member[] {
   const meta = metaOf(state)
   return meta === null ? [] : membersIn(meta)
 }
+
+/** This node is slow or short of disk space. It would hand a leadership straight back, and each transfer blocks writes. */
+export const shouldNotLead = ({ slowness, diskRoom }: NodeState): boolean =>
+  slowness.cause !== null || diskRoom.room !== 'enough'
 
 /** Whether the members' log has this node as a learner; its groups may be slower to make a voter of it. */
 export const isLearnerMember = (state: NodeState): boolean =>

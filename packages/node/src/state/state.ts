@@ -33,6 +33,7 @@ import type { RosterDuty } from '../members/roster.js'
 import type { Persisting } from '../persisting.js'
 import type { Hold } from '../reads/holds.js'
 import type { Reads } from '../reads/reads.js'
+import type { RecentRevision } from '../reads/recentRevision.js'
 import type { Standing } from '../reads/standing.js'
 import type { Dormant } from '../replicas/dormant.js'
 import type { Replicas } from '../replicas/replicaRecords.js'
@@ -56,12 +57,15 @@ import type { TransactionDuty } from '../transactions/state.js'
 import type { AlarmDuty } from '../upkeep/alarms.js'
 import type { CompactionDuty } from '../upkeep/autoCompaction.js'
 import type { Compacting } from '../upkeep/compaction.js'
+import type { Slowness } from '../upkeep/slowness.js'
 import type { Hub } from '../watch/hub.js'
 import type { Applying } from './applying.js'
 import type { Checking } from './checking.js'
 import type { GroupMachine } from './groupMachine.js'
 import type { Seen } from './headers.js'
 import type { NodeOptions, Note, Orders, Parcel, PeerRecord, RecoveredGroup } from './types.js'
+import type { MergeDuty } from '../shards/merging.js'
+import type { PooledAsks } from '../revisions/pooledAsks.js'
 
 /**
  * Everything one node knows, in plain records. Only `turn` and what it calls change it. Each folder of src has its part of
@@ -112,6 +116,9 @@ export interface NodeState {
   // transactions
   readonly transactions: TransactionDuty
 
+  // revisions
+  readonly asks: PooledAsks
+
   // reads
   /** Who waits until all shards stand at one revision here; see standing.ts. */
   standings: Standing[]
@@ -122,9 +129,14 @@ export interface NodeState {
   /** Of all shards of this node, over all their lives in it. */
   readonly operations: OperationCounts
 
+  /** Of reads that may be so old, where there are several shards. */
+  readonly recent: RecentRevision
+
   // shards
   /** At the meta group's leader: operations on shards, by the group they make. */
   readonly operating: Map<GroupId, UnderWay>
+  /** At the leader of the left shard of a merge. */
+  merging: MergeDuty | null
   readonly balancing: Balancing
   readonly loads: ShardLoads
 
@@ -145,6 +157,7 @@ export interface NodeState {
   // upkeep
   readonly alarms: AlarmDuty
   readonly compactions: CompactionDuty
+  readonly slowness: Slowness
 
   // replicas
   readonly replicas: Replicas
@@ -194,6 +207,8 @@ export interface Group {
   readonly replica: ReplicaId
   /** Null for the meta group, which has no keys. */
   range: KeyRange | null
+  /** Its rows could not be loaded, so it is unknown which keys they are of: see replicas/claims.ts. */
+  rangeLost: boolean
   /** What the log remembered; raft is made of it once the state machine has been loaded. */
   recovered: RecoveredGroup | null
   raft: Raft | null
@@ -245,6 +260,8 @@ export interface Group {
   /** Prepares that wait for locks, or for this leader to be ready. */
   lockWaits: LockWait[]
   orphans: Orphans
+  /** Until then it prepares no new transactions, because a merge waits for those that it has. */
+  refusesPreparesUntil: Millis
   readonly fencing: Fencing
 
   // leases
@@ -301,6 +318,12 @@ export function sendTo(turn: Turn, node: NodeId, parcel: Parcel): void {
   const parcels = turn.outbox.get(node)
   if (parcels === undefined) turn.outbox.set(node, [parcel])
   else parcels.push(parcel)
+}
+
+/** The duties have something to do that should not wait for the next heartbeat. */
+export function hurryDuties(turn: Turn): void {
+  turn.state.duties.due = turn.now
+  turn.out.again = true
 }
 
 /** The first fatal reason wins; nothing after it matters. */

@@ -48,8 +48,8 @@ export type Input =
   /** The transport had no room or no connection for these. */
   | { readonly kind: 'dropped'; readonly node: NodeId; readonly parcels: readonly Parcel[] }
   | { readonly kind: 'peerRefused'; readonly node: NodeId; readonly reason: PeerRefusal }
-  /** The last `persist` order is durable. */
-  | { readonly kind: 'persisted' }
+  /** The last `persist` order is durable, and took so long. */
+  | { readonly kind: 'persisted'; readonly tookMs: Millis }
   /** The last `persist` order could not be written for want of space; nothing of it counts. */
   | { readonly kind: 'persistRefused' }
   /** The answer to `askRoom`: whether the disk has room for what clients write. */
@@ -218,6 +218,8 @@ export interface NodeOptions {
   /** Where its peers reach this start of it, said to them beside what the log says; absent: nothing is said. */
   readonly peerUrls?: readonly string[]
   readonly serverVersion: string
+  /** Where it stands; absent: it is in no zone. */
+  readonly zone?: string
   /** What this node knows and says that it knows; absent: all of this release. */
   readonly level?: Level
   /** Seed of this start's own random streams. */
@@ -252,6 +254,8 @@ export interface BalanceOptions {
   readonly transfersMax: number
   /** A shard with more bytes is split; 0: none is; null: 256 MiB, where there are more members than replicas. */
   readonly splitBytes: number | null
+  /** Neighbours with fewer bytes together are merged, when both have been quiet for `hotForMs`; 0: none are. */
+  readonly mergeBytes: number
   /** Where shards are split: how often the leader of a shard tells the others what it carries. */
   readonly tellLoadsMs: Millis
   /** Requests between two such reports below which no shard is split for having many of them... */

@@ -2,6 +2,7 @@ import {
   decodeShardCommand,
   LIMITS,
   type ClientRequest,
+  type DiskRoomLeft,
   type Entry,
   type Index,
   type Millis,
@@ -46,6 +47,12 @@ export const createDiskRoom = (): DiskRoom => ({
 
 const ASK_MS = 500
 const HAND_OVER_MS = 5_000
+
+/** What the node tells of it. */
+export function diskRoomLeft({ diskRoom: { room }, groups }: NodeState): DiskRoomLeft {
+  const isBehind = ({ raft }: Group): boolean => raft !== null && raft.commit > raft.submitted
+  return room === 'full' && [...groups.values()].some(isBehind) ? 'behind' : room
+}
 
 /** Part of every turn. Where there is room, only what is written can use it up. */
 export function tendDiskRoom(turn: Turn): void {

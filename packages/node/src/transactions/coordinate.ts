@@ -281,8 +281,16 @@ function decide(turn: Turn, running: Running, command: Uint8Array): void {
     const reply = endedIn(result)
     if (reply === null) after(later, RETRY_MS, now => decide(now, running, command))
     else advance(later, running, recordArrived(running.coordinator, reply.outcome, reply.heirs))
-    if (reply?.outcome === null) answer(later, running, false)
+    if (reply?.outcome === null) recordGone(later, running)
   })
+}
+
+/** The primary has finished the transaction by itself, and forgotten how. After a commit, another try could carry it out twice. */
+function recordGone(turn: Turn, running: Running): void {
+  const { call, task } = running.work
+  const mayRepeat = !call.mayHaveEffect || task.kind === 'lend'
+  if (mayRepeat) answer(turn, running, false)
+  else failCall(turn, call, 'timeout', 'unknown')
 }
 
 function end(turn: Turn, running: Running, group: GroupId, command: Uint8Array): void {
@@ -343,6 +351,7 @@ const DONE: Reply = { kind: 'done' }
 /** What says only "not here, not now". */
 const RETRIED: ReadonlySet<ErrorCode> = new Set([
   'staleRoute',
+  'shardBusy',
   'notLeader',
   'leaderChanged',
   'noLeader',

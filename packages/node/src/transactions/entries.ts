@@ -10,6 +10,7 @@ import {
   LIMITS,
   passesFence,
   rangeCovers,
+  rangesOverlap,
   readPrepare,
   refuse,
   sessionWriteOf,
@@ -192,6 +193,8 @@ function judge(
   work: Exclude<TransactionWork, OperationWork>,
 ): 'moved' | ErrorCode | null {
   if (work.kind === 'revoke') return judgeRevoke(shard, prepare, work)
+  // It has grown by a merge: the home would not learn all the keys that the session is lent to.
+  if (rangesOverlap(work.range, shard.range) && !rangeCovers(work.range, shard.range)) return 'moved'
   return isHome(shard) && !shard.sessions.byId.has(work.session) ? 'sessionNotFound' : null
 }
 

@@ -64,6 +64,12 @@ export function borrowSession(turn: Turn, group: Group, call: Call): void {
   })
 }
 
+/** The shard is gone: its writes go to the one that has their keys now. */
+export function stopBorrowing(turn: Turn, group: Group['id']): void {
+  for (const [key, calls] of turn.state.transactions.borrowing)
+    if (key.endsWith(` ${group}`)) turn.routing.push(...calls.splice(0))
+}
+
 function goOn(turn: Turn, call: Call, result: ClientResult): void {
   if (call.done) return
   if (result.ok) turn.routing.push(call)

@@ -4,6 +4,7 @@ import {
   isLendable,
   leasesOf,
   NO_LEASE,
+  plainPut,
   opFor,
   type ClientRequest,
   type GroupId,
@@ -30,6 +31,8 @@ export function isOfSeveralShards(state: NodeState, { origin, request }: Call): 
   const { shards } = state.shards
   if (shards.length < 2 || request.kind !== 'write' || origin.kind !== 'client') return false
   if (!inOracleMode(state)) return false
+  const put = plainPut(request.command)
+  if (put !== null && (put.session === null || isLendable(put.session.session))) return false
   const routed = routeRanges(state.shards, request.ranges)
   if (routed.length > 1) return true
   const isAtHome = routed[0] === undefined || routed[0].shard === shards[0]
@@ -89,9 +92,12 @@ function sharesOfLend(
   state: NodeState,
   { session, lease, home, range }: Extract<Task, { kind: 'lend' }>,
 ): readonly Share[] | 'later' {
-  const borrowers = routeRanges(state.shards, [range]).map(part => part.shard.group)
+  const shards = routeRanges(state.shards, [range]).map(part => part.shard)
+  const borrowers = shards.map(({ group }) => group)
   if (borrowers.length === 0 || borrowers.includes(home)) return 'later'
-  const work = { kind: 'lend', session, lease, range } as const
+  // The borrower may have been merged since it asked.
+  const whole = { start: shards[0]!.range.start, end: shards.at(-1)!.range.end }
+  const work = { kind: 'lend', session, lease, range: whole } as const
   return [home, ...borrowers].map(group => ({ group, locks: [], work }))
 }
 

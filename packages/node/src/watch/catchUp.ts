@@ -76,6 +76,7 @@ function readBehind(turn: Turn, shards: HubShards, watcher: Watcher): void {
     step: readHistory(reader, watcher.next, shards.revision, bounds, {
       range: watcher.range,
       prev: watcher.prevKv,
+      revisionBytesMax: watcher.revisionBytesMax,
     }),
     done: (later, page) => {
       watcher.reading = false
@@ -84,6 +85,7 @@ function readBehind(turn: Turn, shards: HubShards, watcher: Watcher): void {
       if (now === null) return
       // Compacted meanwhile: the next look cancels it.
       if (page.ok) feed(later, now, watcher, page.value.events, page.value.next)
+      else if (page.error.code === 'responseTooLarge') cancelTooLarge(later, watcher)
       later.out.again = true
     },
     failed: () => {
@@ -105,7 +107,7 @@ function readElsewhere(turn: Turn, remote: RemoteReading, shards: HubShards, wat
     } else if (page.error.code === 'compacted') {
       cancelCompacted(later, watcher, page.error.compactRevision ?? 0)
     } else if (page.error.code === 'responseTooLarge') {
-      cancel(later, watcher, 'etcdserver: response is too large', 0)
+      cancelTooLarge(later, watcher)
     }
     later.state.hub.remote.hasNews = true
   })
@@ -114,6 +116,9 @@ function readElsewhere(turn: Turn, remote: RemoteReading, shards: HubShards, wat
 /** What it wants next is compacted. */
 export const cancelCompacted = (turn: Turn, watcher: Watcher, compactRevision: Revision): void =>
   cancel(turn, watcher, '', compactRevision)
+
+const cancelTooLarge = (turn: Turn, watcher: Watcher): void =>
+  cancel(turn, watcher, 'etcdserver: response is too large', 0)
 
 function cancel(turn: Turn, watcher: Watcher, reason: string, compactRevision: Revision): void {
   removeWatcher(watcher)

@@ -104,6 +104,8 @@ export interface Watcher {
   readonly noPut: boolean
   readonly noDelete: boolean
   readonly prevKv: boolean
+  /** See WatchCreate. */
+  readonly revisionBytesMax: number
   readonly fragment: boolean
   readonly progressNotify: boolean
   /** Nothing below this revision is sent (any more); of a synced watcher it may lie behind. */

@@ -143,6 +143,7 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
     noPut: create.noPut,
     noDelete: create.noDelete,
     prevKv: create.prevKv,
+    revisionBytesMax: create.revisionBytesMax ?? Infinity,
     fragment: create.fragment,
     progressNotify: create.progressNotify,
     next: create.startRevision === 0 ? now + 1 : create.startRevision,

@@ -1,10 +1,11 @@
+import { crowdIn } from '../zones.js'
 import type { BalanceCluster, BalancePolicy, BalanceShard, BalanceStep } from './cluster.js'
-import { hasQuorum, isTarget, mayLead, type Loads, type NodeLoad } from './loads.js'
+import { hasQuorum, isTarget, mayLead, zonesBeside, type Loads, type NodeLoad } from './loads.js'
 
 /**
  * Evening out, one step at a time. Every step makes a sum of squares smaller, first of replicas per node, then of
  * bytes per node, by more than a margin; so it ends, and nothing that was moved is moved back while the cluster
- * stays as it is.
+ * stays as it is. No shard comes to have more replicas in one zone by it.
  */
 export function evenReplicas(
   { shards }: BalanceCluster,
@@ -17,10 +18,13 @@ export function evenReplicas(
     for (const node of shard.replicas) {
       const from = loads.get(node)
       if (from === undefined) continue
+      const zones = zonesBeside(shard, node, loads)
+      const crowd = crowdIn(from.node.zone, zones)
       for (const to of loads.values()) {
         if (shard.replicas.includes(to.node.node) || !isTarget(to, policy)) continue
         const found = gainOf(shard, from, to)
         if (found === null || (best !== null && found.gain <= best.gain)) continue
+        if (crowdIn(to.node.zone, zones) > crowd) continue
         const step = {
           kind: 'move',
           group: shard.group,

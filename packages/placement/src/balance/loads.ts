@@ -1,4 +1,5 @@
 import type { NodeId } from '@kvorum/model'
+import { crowdIn } from '../zones.js'
 import type { BalanceCluster, BalanceNode, BalancePolicy, BalanceShard } from './cluster.js'
 
 /** What each node carries, and who of them may be given something. */
@@ -41,18 +42,38 @@ export function isTarget({ node, replicas }: NodeLoad, policy: BalancePolicy): b
 }
 
 /** May be given leaderships of shards that it has replicas of. */
-export const mayLead = ({ presentMs, draining, learner }: BalanceNode, policy: BalancePolicy): boolean =>
-  presentMs !== null && presentMs >= policy.steadyAfterMs && !draining && !learner
+export const mayLead = (
+  { presentMs, draining, learner, slow }: BalanceNode,
+  policy: BalancePolicy,
+): boolean => presentMs !== null && presentMs >= policy.steadyAfterMs && !draining && !learner && !slow
 
-/** The node that carries least of those that may be given a replica of this shard; null: nobody may. */
-export function bestTarget(shard: BalanceShard, loads: Loads, policy: BalancePolicy): NodeLoad | null {
-  let best: NodeLoad | null = null
+/**
+ * Who is to have a replica of this shard in place of `from`: of those who may, the one with the fewest others in its zone,
+ * and of these the one that carries least. Null: nobody may.
+ */
+export function bestTarget(
+  shard: BalanceShard,
+  from: NodeId | null,
+  loads: Loads,
+  policy: BalancePolicy,
+): NodeLoad | null {
+  const zones = zonesBeside(shard, from, loads)
+  let best: { load: NodeLoad; crowd: number } | null = null
   for (const load of loads.values()) {
     if (shard.replicas.includes(load.node.node) || !isTarget(load, policy)) continue
-    if (best === null || carriesLess(load, best)) best = load
+    const crowd = crowdIn(load.node.zone, zones)
+    if (best === null || crowd < best.crowd || (crowd === best.crowd && carriesLess(load, best.load)))
+      best = { load, crowd }
   }
-  return best
+  return best?.load ?? null
 }
+
+/** The zones of the shard's replicas but this one. */
+export const zonesBeside = (
+  { replicas }: BalanceShard,
+  besides: NodeId | null,
+  loads: Loads,
+): readonly string[] => replicas.flatMap(node => (node === besides ? [] : (loads.get(node)?.node.zone ?? [])))
 
 /** Order by what is carried; of equals the one with the lower id comes first in the map. */
 export const carriesLess = (a: NodeLoad, b: NodeLoad): boolean =>
@@ -62,7 +83,9 @@ export const carriesLess = (a: NodeLoad, b: NodeLoad): boolean =>
  * Enough of the shard's replicas are there to decide anything. A group that is led lets go of those that are no members
  * any more, however many of its replicas they were: a removal leaves it a majority.
  */
-export function hasQuorum({ replicas, led }: BalanceShard, loads: Loads): boolean {
+export function hasQuorum({ replicas, led, settled }: BalanceShard, loads: Loads): boolean {
+  // While it moves these are where it will be: its leader has a majority of those that it still has.
+  if (led === true && !settled) return true
   const counted = led === true ? replicas.filter(node => loads.has(node)) : replicas
   const present = counted.filter(node => {
     const load = loads.get(node)

@@ -8,13 +8,13 @@ import {
 } from './cluster.js'
 import { evenLeaders, evenReplicas } from './evening.js'
 import { loadsOf } from './loads.js'
-import { mendShard } from './mending.js'
+import { mendShard, spreadShard } from './mending.js'
 
 /**
  * What should be done next to a cluster, and why: the balancer is this function, and who calls it again when its
  * steps are made.
  *
- *     mend (dead, gone, too few, leaving, too many) --> even out replicas --> even out leaders
+ *     mend (dead, gone, too few, leaving, too many) --> spread over zones --> even out replicas --> even out leaders
  *
  * A cluster where nothing is to be done yields nothing. It never touches a shard without a quorum, nor one that is
  * moving, unless what it moves to is lost; and it gives nothing to a node that is missing, new, leaving, full or a
@@ -32,12 +32,14 @@ export function planBalance(cluster: BalanceCluster, policy: BalancePolicy): Bal
   // What nobody leads goes on by itself when it is led again, and holds nobody up until then.
   const room = policy.movesMax - cluster.shards.filter(({ settled, led }) => !settled && led !== false).length
   let moves = 0
-  for (const shard of now.shards) {
-    if (shard.settled && moves >= room) continue
-    const step = mendShard(shard, loads, policy)
-    if (step === null) continue
-    take(step)
-    if (shard.settled) moves++
+  for (const find of [mendShard, spreadShard]) {
+    for (const shard of now.shards) {
+      if (shard.settled && moves >= room) continue
+      const step = find(shard, loads, policy)
+      if (step === null) continue
+      take(step)
+      if (shard.settled) moves++
+    }
   }
   if (steps.length === 0 && room === policy.movesMax && room > 0) {
     const step = evenReplicas(now, loads, policy)

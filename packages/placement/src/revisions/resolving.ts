@@ -49,6 +49,8 @@ export function settleResolves(
   applied: Index,
 ): { readonly leader: LeaderRevisions; readonly resolved: readonly Resolved[] } {
   if (!leader.open || leader.splitting > 0) return { leader, resolved: [] }
+  // Its keys may already be written in the shard that absorbs it.
+  if (transactions.frozen === true) return { leader, resolved: [] }
   const met = leader.resolves.filter(resolve => isProven(resolve) && !isHeldUp(leader, transactions, resolve))
   if (met.length === 0) return { leader, resolved: [] }
   const floor = Math.max(leader.floor, ...met.map(({ revision }) => revision))

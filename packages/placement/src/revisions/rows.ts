@@ -36,28 +36,49 @@ export const ORACLE_REVISIONS: ShardRevisions = {
 }
 
 const FORMAT = 1
+/** The same fields, of a shard that is frozen. */
+const FROZEN_FORMAT = 2
 
 /** Plain revisions are no bytes, so that a shard in dense mode looks the same as before there were others. */
 export function encodeRevisions(revisions: ShardRevisions): Uint8Array {
   const { mode, transactions } = revisions
   const { prepared, records, ended } = transactions
   if (mode.kind === 'dense' && prepared.length + records.length + ended.length === 0) return EMPTY
-  const out = new ByteWriter().u8(FORMAT)
+  const out = new ByteWriter(16).u8(transactions.frozen === true ? FROZEN_FORMAT : FORMAT)
   out.bool(mode.kind === 'oracle')
   if (mode.kind === 'oracle') out.varint(mode.denseUpTo)
-  out.varint(prepared.length)
-  for (const one of prepared) writeGroups(writePrepare(out, one).varint(one.after), one.heirs)
-  out.varint(records.length)
-  for (const { id, outcome, participants, heirs } of records) {
-    writeOutcome(writeId(out, id), outcome)
-    writeGroups(writeGroups(out, participants), heirs)
+  return Buffer.concat([
+    out.finish(),
+    ...listOf(prepared, (to, one) => writeGroups(writePrepare(to, one).varint(one.after), one.heirs)),
+    ...listOf(records, (to, { id, outcome, participants, heirs }) => {
+      writeOutcome(writeId(to, id), outcome)
+      writeGroups(writeGroups(to, participants), heirs)
+    }),
+    ...listOf(ended, (to, { coordinator, below, ended: sequences }) => {
+      to.u64(coordinator).varint(below).varint(sequences.length)
+      for (const { sequence, heirs } of sequences) writeGroups(to.varint(sequence), heirs)
+    }),
+  ])
+}
+
+/** Every entry of a transaction writes the whole row, and changes one or two of its items. Items are immutable. */
+const encoded = new WeakMap<object, Uint8Array>()
+
+function listOf<Item extends object>(
+  items: readonly Item[],
+  write: (out: ByteWriter, item: Item) => unknown,
+): Uint8Array[] {
+  const parts = [new ByteWriter(8).varint(items.length).finish()]
+  for (const item of items) {
+    let bytes = encoded.get(item)
+    if (bytes === undefined) {
+      const out = new ByteWriter()
+      write(out, item)
+      encoded.set(item, (bytes = out.finish()))
+    }
+    parts.push(bytes)
   }
-  out.varint(ended.length)
-  for (const { coordinator, below, ended: sequences } of ended) {
-    out.u64(coordinator).varint(below).varint(sequences.length)
-    for (const { sequence, heirs } of sequences) writeGroups(out.varint(sequence), heirs)
-  }
-  return out.finish()
+  return parts
 }
 
 export function decodeRevisions(bytes: Uint8Array): ShardRevisions {
@@ -65,11 +86,12 @@ export function decodeRevisions(bytes: Uint8Array): ShardRevisions {
   // The row's bytes are the store's; what is remembered of them is not.
   const input = new ByteReader(Buffer.from(bytes))
   const format = input.u8()
-  if (format !== FORMAT) throw new MalformedError(`revisions format ${format} is not known`)
+  if (format !== FORMAT && format !== FROZEN_FORMAT)
+    throw new MalformedError(`revisions format ${format} is not known`)
   const mode: RevisionMode = input.bool() ? { kind: 'oracle', denseUpTo: input.varint() } : DENSE
   const transactions = readTransactions(input)
   input.end()
-  return { mode, transactions }
+  return { mode, transactions: format === FROZEN_FORMAT ? { ...transactions, frozen: true } : transactions }
 }
 
 const readTransactions = (input: ByteReader): Transactions => ({

@@ -35,10 +35,11 @@ export function askRevisions(
   const writes = leader.queued.filter(free).slice(0, LIMITS.revisionsPerAskMax)
   if (!leader.open || writes.length === 0) return { leader, ask: null }
   const id = leader.nextAsk
+  const asked = new Set(writes)
   return {
     leader: {
       ...leader,
-      queued: leader.queued.filter(write => !writes.includes(write)),
+      queued: leader.queued.filter(write => !asked.has(write)),
       asks: [...leader.asks, { id, writes }],
       nextAsk: id + 1,
     },
@@ -65,7 +66,12 @@ export function takeBlock(
   )
   if (block.first <= leader.floor)
     return { leader: { ...leader, asks, queued: [...writes, ...leader.queued] }, propose: [] }
-  const propose = writes.map((write, i) => ({ ...write, revision: block.first + i, ask: block.ask }))
+  const propose = writes.map(({ write, ranges }, i) => ({
+    write,
+    ranges,
+    revision: block.first + i,
+    ask: block.ask,
+  }))
   const floor = block.first + block.count - 1
   return { leader: { ...leader, asks, floor, pending: [...leader.pending, ...propose] }, propose }
 }

@@ -28,6 +28,8 @@ export interface Transactions {
   /** Of transactions whose primary this shard is. */
   readonly records: readonly DecisionRecord[]
   readonly ended: readonly EndedOfCoordinator[]
+  /** All keys are locked for good: the shard is being merged into the one before it. See merge.ts. */
+  readonly frozen?: true
 }
 
 export interface Prepared extends TransactionPrepare {
@@ -119,7 +121,7 @@ export type Vote =
   | { readonly kind: 'wait'; readonly behind: readonly TransactionId[] }
   /** The transaction is over; this was a late copy. */
   | { readonly kind: 'over' }
-  /** Some of the locks lie in a shard that was split off since: the transaction is tried again by the new map. */
+  /** Some of the locks lie in a shard that was split off since, or this one is frozen: the transaction is tried again by the new map. */
   | { readonly kind: 'moved' }
 
 /**
@@ -137,6 +139,7 @@ export function applyPrepare(
 ): { readonly state: Transactions; readonly vote: Vote } {
   const { id, age, locks, work } = prepare
   if (hasEnded(state, id)) return { state, vote: { kind: 'over' } }
+  if (state.frozen === true) return { state, vote: { kind: 'moved' } }
   if (!locks.every(lock => rangeCovers(range, lock))) return { state, vote: { kind: 'moved' } }
   const before = preparedOf(state, id)
   if (before !== undefined) return { state, vote: { kind: 'prepared', after: before.after } }

@@ -26,7 +26,7 @@ export interface SplitPolicy {
 }
 
 /**
- * Which shards should be split now, where, and why; the worst first. Nothing is ever joined again, and halves have about
+ * Which shards should be split now, where, and why; the worst first. Halves have about
  * half of what their shard had: so a shard is not split a second time before it has grown to twice its size, or is
  * far busier than all others once more.
  */

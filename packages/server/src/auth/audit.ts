@@ -39,6 +39,7 @@ const AUDITED: ReadonlySet<RpcName> = new Set<RpcName>([
   'v3electionpb.Election/Resign',
   'kvorum.v1.Sessions/Open',
   'kvorum.v1.Shard/Split',
+  'kvorum.v1.Shard/Merge',
   'kvorum.v1.Shard/Move',
   'kvorum.v1.Shard/Transfer',
   'kvorum.v1.Shard/Drain',

@@ -1,4 +1,4 @@
-import { askByRequest, decodeReply, pointRange, refuse } from '@kvorum/model'
+import { decodeReply, pointRange, refuse } from '@kvorum/model'
 import type {
   ClientRequest,
   ClientResult,
@@ -11,6 +11,7 @@ import type {
 import { decide, type Requirement } from '@kvorum/placement'
 import type { AuthService, Caller, Decision } from './authService.js'
 import { GuardedWatch } from './guardedWatch.js'
+import { nodeThrough } from './nodeThrough.js'
 
 /** Changes of users and roles that one request may meet on its way before it is given up. */
 const ATTEMPTS = 5
@@ -41,22 +42,7 @@ export function guardedNode(
   }
   const openWatch = (receive: (response: WatchResponse) => void): WatchStream =>
     new GuardedWatch(node, auth, caller, receive)
-  return {
-    cluster: node.cluster,
-    self: node.self,
-    request,
-    ...askByRequest(request),
-    openWatch,
-    status: () => node.status(),
-    leaderNode: () => node.leaderNode(),
-    members: () => node.members(),
-    shards: () => node.shards(),
-    shardPlan: () => node.shardPlan(),
-    isLearner: () => node.isLearner(),
-    holdState: () => node.holdState(),
-    auth: () => node.auth(),
-    stop: () => node.stop(),
-  }
+  return nodeThrough(node, { request, openWatch })
 }
 
 /** The keys of a lease are named only to who may read them all. */

@@ -100,10 +100,15 @@ export const REQUIREMENTS: { readonly [Name in RpcName]: RequirementRow<Name> } 
   'kvorum.v1.Admin/Groups': user,
   // Each call in it is looked at by itself.
   'kvorum.v1.Pipe/Open': nothing,
+  'kvorum.v1.Past/RevisionAt': user,
+  'kvorum.v1.Past/Fetch': root,
   'kvorum.v1.Sessions/Open': user,
   // Where shards begin and end are keys.
+  'kvorum.v1.Report/Cluster': root,
+  'kvorum.v1.Report/Events': root,
   'kvorum.v1.Shard/List': root,
   'kvorum.v1.Shard/Split': root,
+  'kvorum.v1.Shard/Merge': root,
   'kvorum.v1.Shard/Move': root,
   'kvorum.v1.Shard/Transfer': root,
   'kvorum.v1.Shard/Plan': root,

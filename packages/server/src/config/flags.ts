@@ -1,7 +1,9 @@
 import { LIMITS } from '@kvorum/model'
 import { LEARNERS_MAX } from '@kvorum/placement'
 import { AUTH_FLAGS } from './authFlags.js'
+import { BACKUP_FLAGS } from './backupFlags.js'
 import { DISCOVERY_FLAGS } from './discoveryFlags.js'
+import { ENCRYPTION_FLAGS } from './encryptionFlags.js'
 import { ETCD_FLAGS } from './etcdFlags.js'
 import { duration, milliseconds } from './duration.js'
 import { accepted, bool, capped, choice, integer, list, text, zeroIsDefault, type Flag } from './flag.js'
@@ -9,10 +11,14 @@ import { level } from './levelFlag.js'
 import { LIMIT_FLAGS } from './limitFlags.js'
 import { TLS_FLAGS } from './tlsFlags.js'
 import { MAINTENANCE_FLAGS } from './maintenanceFlags.js'
+import { SERVICE_FLAGS } from './serviceFlags.js'
 import { SHARD_FLAGS } from './shardFlags.js'
 import { featureGates } from './featureGates.js'
 import { LOG_FLAGS } from './logFlags.js'
+import { QUOTA_FLAGS } from './quotaFlags.js'
+import { RATE_FLAGS } from './rateFlags.js'
 import { TRACING_FLAGS } from './tracingFlags.js'
+import { WEBHOOK_FLAGS } from './webhookFlags.js'
 
 /** Less would be work without end; etcd does no less either. */
 const PROGRESS_MS_MIN = 100
@@ -62,6 +68,14 @@ const MEMBER_FLAGS = {
     'Members of a new cluster; a name may appear several times. Default: this member alone.',
   ),
   'initial-cluster-state': choice(['new', 'existing'], 'new', 'new creates a cluster, existing joins one.'),
+  'auto-join': bool(
+    false,
+    'A new member joins the running cluster without `member add`. Other members must have this flag, too.',
+  ),
+  'auto-replace': bool(
+    false,
+    'A new member takes the place of a dead one without `member replace`. Includes --auto-join; set it on all members.',
+  ),
   'initial-cluster-token': {
     ...text('etcd-cluster', 'token', 'Distinguishes clusters that are created with the same URLs.'),
     verbatim: true,
@@ -137,13 +151,19 @@ const MEMBER_FLAGS = {
 export const FLAGS = {
   ...MEMBER_FLAGS,
   ...LOG_FLAGS,
+  ...RATE_FLAGS,
+  ...QUOTA_FLAGS,
   ...TRACING_FLAGS,
+  ...WEBHOOK_FLAGS,
   ...DISCOVERY_FLAGS,
   ...LIMIT_FLAGS,
   ...TLS_FLAGS,
+  ...ENCRYPTION_FLAGS,
+  ...BACKUP_FLAGS,
   ...AUTH_FLAGS,
   ...MAINTENANCE_FLAGS,
   ...SHARD_FLAGS,
+  ...SERVICE_FLAGS,
   ...ETCD_FLAGS,
 } as const
 
@@ -165,10 +185,15 @@ export const FLAG_TABLES: readonly (readonly [
   ['Server:', MEMBER_FLAGS],
   ['Log:', LOG_FLAGS],
   ['Discovery of members:', DISCOVERY_FLAGS],
+  ['Rates and quotas:', { ...RATE_FLAGS, ...QUOTA_FLAGS }],
   ['Traces:', TRACING_FLAGS],
+  ['Alerts:', WEBHOOK_FLAGS],
   ['Limits and other listeners:', LIMIT_FLAGS],
   ['TLS:', TLS_FLAGS],
+  ['Encryption at rest:', ENCRYPTION_FLAGS],
+  ['Backups:', BACKUP_FLAGS],
   ['Users:', AUTH_FLAGS],
   ['Maintenance:', MAINTENANCE_FLAGS],
   ['Shards:', SHARD_FLAGS],
+  ['Services and DNS:', SERVICE_FLAGS],
 ]

@@ -1,5 +1,6 @@
 import { LIMITS } from '@kvorum/model'
 import { GRPC_TRANSPORTS } from '../grpc/transports.js'
+import { CONSOLE_MODES } from '../http/console/modes.js'
 import { duration } from './duration.js'
 import { capped, choice, integer, list, zeroIsDefault, type Flag } from './flag.js'
 import { meaningless } from './foreign.js'
@@ -75,6 +76,11 @@ export const LIMIT_FLAGS = {
     '*',
     'hosts',
     'Host names accepted in HTTP requests without TLS; others get status 421.',
+  ),
+  console: choice(
+    CONSOLE_MODES,
+    'read-only',
+    'The page at /console: whether there is one, and whether it offers to change keys, leases and alarms.',
   ),
   'listen-client-http-urls': list(
     '',

@@ -1,4 +1,4 @@
-import { LIMITS } from '@kvorum/model'
+import { LIMITS, SERVICE_WORD } from '@kvorum/model'
 import { duration } from './duration.js'
 import { accepted, rejected, type Flag } from './flag.js'
 
@@ -35,6 +35,17 @@ const splitSize: Flag<number | null> = {
   },
 }
 
+const mergeSize: Flag<number> = {
+  kind: 'number',
+  argument: 'bytes',
+  fallback: '0',
+  help: 'Merge two neighbouring shards automatically when they are smaller than this together and get few requests; 0: never.',
+  parse: given =>
+    /^[0-9]{1,15}$/.test(given)
+      ? accepted(Number(given))
+      : rejected(`must be a whole number of bytes, not "${given}"`),
+}
+
 /** What is part of a key stays: the cluster's id comes of them. */
 const splitKeys: Flag<readonly string[]> = {
   kind: 'text',
@@ -51,14 +62,34 @@ const splitKeys: Flag<readonly string[]> = {
     ),
 }
 
+const NO_ZONE = 'none'
+
+/** An empty one is refused: it comes of a variable that is not set, and the member would count as if it stood alone. */
+const zone: Flag<string> = {
+  kind: 'text',
+  argument: 'name',
+  fallback: NO_ZONE,
+  help: 'Where this member stands, such as a rack or a city: the replicas of a shard are spread over the zones.',
+  parse: given => {
+    if (given.toLowerCase() === NO_ZONE) return accepted('')
+    return SERVICE_WORD.test(given)
+      ? accepted(given)
+      : rejected(
+          `must be 1 to 63 letters, digits, dots, colons, hyphens and underscores, not ${JSON.stringify(given)}`,
+        )
+  },
+}
+
 /** How keys are cut into shards, and where these live. */
 export const SHARD_FLAGS = {
   'initial-split-keys': splitKeys,
   replicas,
+  zone,
   'dead-node-after': duration(
     '5m',
     10_000,
     'How long a member may be away before its replicas are rebuilt on other members.',
   ),
   'shard-split-size': splitSize,
+  'shard-merge-size': mergeSize,
 } as const satisfies Readonly<Record<string, Flag<unknown>>>

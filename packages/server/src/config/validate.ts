@@ -9,7 +9,12 @@ import { withoutIdleTls } from './idleTls.js'
 import { parseInitialCluster } from './initialCluster.js'
 import { splitKeysProblem } from './splitKeys.js'
 import { validateDiscovery } from './validateDiscovery.js'
+import { parseQuotas } from './quotaFlags.js'
+import { parseRates } from './rateFlags.js'
 import { parseTracing } from './tracingFlags.js'
+import { parseWebhooks } from './webhookFlags.js'
+import { parseBackups } from './backupFlags.js'
+import { validateServices } from './validateServices.js'
 import { plainPeers, validateTls } from './validateTls.js'
 import { isSecure, namesHost, nodeUrlOf, withoutCovered } from './urls.js'
 
@@ -72,11 +77,22 @@ export function validate(values: FlagValues): Parsed<ServerConfig> {
   if (!logOutputs.ok) return logOutputs
   const tracing = parseTracing(values)
   if (!tracing.ok) return tracing
+  const rates = parseRates(values)
+  if (!rates.ok) return rates
+  const quotas = parseQuotas(values)
+  if (!quotas.ok) return quotas
+  const webhooks = parseWebhooks(values)
+  if (!webhooks.ok) return webhooks
+  const backups = parseBackups(values)
+  if (!backups.ok) return backups
+  const services = validateServices(values)
+  if (!services.ok) return services
   const gates = values['feature-gates']
   return accepted({
     name: values.name,
     dataDir: values['data-dir'] === '' ? `${values.name}.kvorum` : values['data-dir'],
     walDir: values['wal-dir'],
+    encryptionKeyFile: values['encryption-key-file'],
     listenClient,
     advertiseClientUrls: hrefs(advertiseClient),
     listenHttp,
@@ -89,14 +105,18 @@ export function validate(values: FlagValues): Parsed<ServerConfig> {
     initialCluster,
     discovery: discovery.value,
     initialClusterState: values['initial-cluster-state'],
+    autoJoin: values['auto-join'] || values['auto-replace'],
+    autoReplace: values['auto-replace'],
     // As in etcd, so that the cluster gets the same ids.
     initialClusterToken:
       discovery.value?.kind === 'service' ? discovery.value.token : values['initial-cluster-token'],
     initialSplitKeys: splitKeys,
     replicas: values.replicas,
+    zone: values.zone,
     level: values.level,
     deadNodeAfterMs: values['dead-node-after'],
     shardSplitBytes: values['shard-split-size'],
+    shardMergeBytes: values['shard-merge-size'],
     strictReconfigCheck: values['strict-reconfig-check'],
     maxLearners: values['max-learners'],
     heartbeatMs: values['heartbeat-interval'],
@@ -136,12 +156,18 @@ export function validate(values: FlagValues): Parsed<ServerConfig> {
     },
     corsOrigins: orAny(values.cors),
     hostWhitelist: orAny(values['host-whitelist']),
+    console: values.console,
     tokens: tokens.value,
     auditLog: values['audit-log'],
     logLevel: values.debug ? 'debug' : values['log-level'],
     logFormat: values['log-format'],
     logOutputs: logOutputs.value,
     tracing: tracing.value,
+    webhooks: webhooks.value,
+    backups: backups.value,
+    rates: rates.value,
+    quotas: quotas.value,
+    services: services.value,
     doubts: [...idle.warnings, ...vagueUrls(addresses.value)],
   })
 }

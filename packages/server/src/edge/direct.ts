@@ -15,6 +15,7 @@ import {
 } from '@kvorum/model'
 import { toResponse, type RequestRpc } from '@kvorum/protocol'
 import { isAudited } from '../auth/audit.js'
+import { mayAddKeys } from '../quotas/growth.js'
 import { requestFor } from '../rpc/forward.js'
 import type { CallMeta } from '../rpc/handler.js'
 import { LargeRange } from '../rpc/largeRange.js'
@@ -111,8 +112,9 @@ export abstract class UnaryCall implements Asker {
 
   #encode(answer: Answer): Uint8Array {
     const [edge, reply] = [this.#edge, replyOf(answer)]
-    const { revision, term } = answer.header
-    if (reply.kind === 'op') return edge.answers.response({ revision, term: termFloor(edge, term) }, reply)
+    const { header } = answer
+    if (reply.kind === 'op')
+      return edge.answers.response({ ...header, term: termFloor(edge, header.term) }, reply)
     return this.#rpc.response.encode(toResponse(responseHeader(edge, answer.header), reply) as never)
   }
 
@@ -132,9 +134,13 @@ export abstract class UnaryCall implements Asker {
   }
 }
 
-/** Neither users nor an audit log have anything to do with the call. */
-const isDirect = ({ node, audit }: Edge, rpc: AnyUnary): boolean =>
-  rpc.single !== undefined && node.auth()?.enabled === false && (audit === null || !isAudited(rpc.name))
+/** Neither users nor an audit log nor rates nor quotas have anything to do with the call. */
+const isDirect = ({ node, audit, rates, quotas }: Edge, rpc: AnyUnary): boolean =>
+  rpc.single !== undefined &&
+  rates === null &&
+  (quotas === null || !mayAddKeys(rpc.name)) &&
+  node.auth()?.enabled === false &&
+  (audit === null || !isAudited(rpc.name))
 
 /** Of a range there may be more than one message can be made of at a time. */
 const mayBeLarge = (request: ClientRequest): boolean =>

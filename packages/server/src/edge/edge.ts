@@ -18,15 +18,28 @@ import {
 import { leaseTtlMin, requestTimeoutMs, type ServerConfig } from '../config/config.js'
 import { AuthService } from '../auth/authService.js'
 import { SimpleTokens } from '../auth/simpleTokens.js'
+import type { Quota } from '../config/quotaFlags.js'
+import type { RateLimit } from '../config/rateFlags.js'
 import type { AuditLog } from '../auth/audit.js'
 import type { Tokens } from '../auth/tokens.js'
 import type { Logger } from '../logging.js'
+import { UNTIMED } from '../metrics/disk.js'
+import { Questions } from '../node/questions.js'
+import { EventLog } from '../overview/eventLog.js'
+import { Overview, type OverviewSources } from '../overview/overview.js'
+import { VitalsMeter } from '../overview/vitals.js'
+import { ClusterTimes } from '../past/clusterTimes.js'
+import { RevisionTimes } from '../past/revisionTimes.js'
+import { Transfers } from '../past/transfers.js'
 import { Snapshots } from '../snapshot/snapshots.js'
 import { createMetrics, type ServerMetrics } from '../metrics/index.js'
+import { Quotas } from '../quotas/quotas.js'
 import { NO_TLS, type TlsStatus } from '../tls/setup.js'
 import type { Tracing } from '../tracing/tracing.js'
 import { watchLeader, type LeaderWatch } from './leader.js'
+import { Overload } from './overload.js'
 import { PageRoom } from './pageRoom.js'
+import { Rates } from './rates.js'
 
 /** The bounds that apply at the door. */
 export interface EdgeLimits {
@@ -47,6 +60,8 @@ export interface EdgeLimits {
   readonly strictReconfig: boolean
   /** At a time; 0: none may be added. */
   readonly learnersMax: number
+  readonly rates: readonly RateLimit[]
+  readonly quotas: readonly Quota[]
 }
 
 export function edgeLimits(config: ServerConfig): EdgeLimits {
@@ -64,6 +79,8 @@ export function edgeLimits(config: ServerConfig): EdgeLimits {
     requestTimeoutMs: requestTimeoutMs(config),
     strictReconfig: config.strictReconfigCheck,
     learnersMax: config.maxLearners,
+    rates: config.rates,
+    quotas: config.quotas,
   }
 }
 
@@ -76,6 +93,10 @@ export interface Edge {
   readonly leader: LeaderWatch
   readonly snapshots: Snapshots
   readonly auth: AuthService
+  /** Null: calls are not counted against limits. */
+  readonly rates: Rates | null
+  /** Null: what is stored has no bound but that of the whole store. */
+  readonly quotas: Quotas | null
   /** Null: nobody wants to know. */
   readonly audit: AuditLog | null
   /** Null: no call is traced. */
@@ -83,6 +104,13 @@ export interface Edge {
   /** A lease id for a client that leaves the choice to the server: positive, never 0. */
   readonly pickLeaseId: () => LeaseId
   readonly state: EdgeState
+  /** What the members tell of themselves. */
+  readonly overview: Overview
+  /** When there was which revision: as this member knows it, and as all of them do. */
+  readonly times: RevisionTimes
+  readonly clusterTimes: ClusterTimes
+  /** Files for backups, on their way to clients. */
+  readonly transfers: Transfers
   /** Of answers that need nothing but the node's reply. */
   readonly answers: AnswerEncoder
   /** What large answers hold. */
@@ -102,10 +130,22 @@ export interface EdgeState {
   pendingEvents: number
   /** Streams open, to be ended when the server stops. */
   readonly streams: Set<{ stop(): void }>
+  /** Clients were told to go elsewhere: their calls are answered until they have, and no new streams are opened. */
+  leaving: boolean
   stopping: boolean
   /** Slow requests are told at most once a second. */
   readonly slowLog: { quietUntil: number; unsaid: number }
+  /** Null in a simulation, where the time that calls really take means nothing. */
+  overload: Overload | null
 }
+
+/** Nobody else is asked, and nothing is remembered. */
+const noSources = (): Omit<OverviewSources, 'tls' | 'quotas'> => ({
+  disk: UNTIMED,
+  questions: new Questions(),
+  events: new EventLog(),
+  times: new RevisionTimes(),
+})
 
 /** As without any flag. */
 const noUsers = () => ({ tokens: new SimpleTokens(300_000), audit: null })
@@ -120,6 +160,7 @@ export function createEdge(
   users: { readonly tokens: Tokens; readonly audit: AuditLog | null } = noUsers(),
   registry: Registry = new Registry(),
   tracing: Tracing | null = null,
+  sources: Omit<OverviewSources, 'tls' | 'quotas'> = noSources(),
 ): Edge {
   const leader = watchLeader(node, electionTimeoutMs)
   const state: EdgeState = {
@@ -129,34 +170,57 @@ export function createEdge(
     waiting: 0,
     pendingEvents: 0,
     streams: new Set(),
+    leaving: false,
     stopping: false,
     slowLog: { quietUntil: 0, unsaid: 0 },
+    overload: new Overload(),
   }
+  const pages = new PageRoom()
+  const quotas =
+    limits.quotas.length === 0 ? null : new Quotas({ node, limits, logger, pages }, limits.quotas)
+  const metrics = createMetrics(registry, node, {
+    leaderChanges: leader.changes,
+    pendingEvents: () => state.pendingEvents,
+    tls,
+    quotas,
+  })
+  const overview = new Overview(node, dataDir, new VitalsMeter(metrics.calls, sources.disk), {
+    ...sources,
+    tls,
+    quotas,
+  })
+  const snapshots = new Snapshots(node, dataDir, logger)
   return {
     node,
     limits,
     logger,
     leader,
     auth: new AuthService(users.tokens, limits),
+    rates: limits.rates.length === 0 ? null : new Rates(limits.rates),
+    quotas,
     audit: users.audit,
     tracing,
-    snapshots: new Snapshots(node, dataDir, logger),
-    metrics: createMetrics(registry, node, {
-      leaderChanges: leader.changes,
-      pendingEvents: () => state.pendingEvents,
-      tls,
-    }),
+    snapshots,
+    metrics,
+    overview,
+    times: sources.times,
+    clusterTimes: new ClusterTimes(overview, sources.times),
+    transfers: new Transfers(snapshots),
     pickLeaseId: randomLeaseId,
     state,
     answers: answerEncoder({ cluster: node.cluster, member: node.self }),
-    pages: new PageRoom(),
+    pages,
   }
 }
 
 export function closeEdge(edge: Edge): void {
   edge.auth.close()
   edge.leader.close()
+  edge.quotas?.close()
   edge.metrics.close()
+  edge.overview.close()
+  edge.clusterTimes.close()
+  edge.transfers.close()
 }
 
 function randomLeaseId(): LeaseId {
@@ -166,7 +230,7 @@ function randomLeaseId(): LeaseId {
 
 /** The header of an answer: who answers, at which revision, in which term. */
 export const responseHeader = (edge: Edge, header: ReplyHeader): HeaderMessage =>
-  toHeader(identity(edge), { revision: header.revision, term: termFloor(edge, header.term) })
+  toHeader(identity(edge), { ...header, term: termFloor(edge, header.term) })
 
 export const identity = ({ node }: Edge): Identity => ({ cluster: node.cluster, member: node.self })
 

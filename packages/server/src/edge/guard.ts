@@ -18,7 +18,8 @@ export async function handleGuarded(
   call: Call,
 ): Promise<Result<unknown>> {
   if (edge.node.auth()?.enabled === false) {
-    const result = await rpc.handle(edge, message, call)
+    if (edge.rates?.take(null, requirementFor(rpc.name, message)) === false) return refuse('tooManyRequests')
+    const result = await rpc.handle(withQuotas(edge, null), message, call)
     // Switched on while it was under way.
     if (result.ok || result.error.code !== 'authOutdated' || result.error.outcome !== 'notApplied')
       return result
@@ -29,10 +30,16 @@ export async function handleGuarded(
   const node = guardedNode(edge.node, edge.auth, call.meta, () => requirement)
   const user = decision.value.rights?.user.name
   if (user === undefined) return rpc.handle({ ...edge, node }, message, call)
+  if (edge.rates?.take(user, requirement) === false) return refuse('tooManyRequests')
   const { requests, grants } = edge.auth
-  const handle = (): Promise<Result<unknown>> => rpc.handle({ ...edge, node }, message, call)
+  const handle = (): Promise<Result<unknown>> =>
+    rpc.handle(withQuotas({ ...edge, node }, user), message, call)
   return within(requests, user, () => (rpc.name === LEASE_GRANT ? within(grants, user, handle) : handle()))
 }
+
+/** With a node that refuses what would go past a quota. `user`: null while authentication is off. */
+const withQuotas = (edge: Edge, user: string | null): Edge =>
+  edge.quotas === null ? edge : { ...edge, node: edge.quotas.over(edge.node, user) }
 
 const LEASE_GRANT = 'etcdserverpb.Lease/LeaseGrant'
 

@@ -1,5 +1,6 @@
 import { refuse, type KvError } from '@kvorum/model'
 import type { RpcName } from '@kvorum/protocol'
+import type { RequestOf } from '../rpc/handler.js'
 import type { Edge } from './edge.js'
 
 /** What a learner answers in etcd: how it is, and what it has; and what etcd does not have. */
@@ -11,6 +12,8 @@ const SERVED: ReadonlySet<RpcName> = new Set<RpcName>([
   'grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
   'grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo',
   'kvorum.v1.Admin/Groups',
+  'kvorum.v1.Past/RevisionAt',
+  'kvorum.v1.Past/Fetch',
   // Each call in it is judged by itself.
   'kvorum.v1.Pipe/Open',
 ])
@@ -21,8 +24,12 @@ const SERVED: ReadonlySet<RpcName> = new Set<RpcName>([
  */
 export function refusedByLearner(edge: Edge, rpc: RpcName, request: unknown): Refusal | null {
   if (!edge.node.isLearner() || SERVED.has(rpc)) return null
-  const stale = rpc === 'etcdserverpb.KV/Range' && (request as { serializable: boolean }).serializable
-  return stale ? null : refuse('learner')
+  return rpc === 'etcdserverpb.KV/Range' && mayBeStale(request as RequestOf<typeof rpc>)
+    ? null
+    : refuse('learner')
 }
+
+const mayBeStale = ({ serializable, max_age_ms }: RequestOf<'etcdserverpb.KV/Range'>): boolean =>
+  serializable || max_age_ms > 0
 
 type Refusal = { readonly ok: false; readonly error: KvError }

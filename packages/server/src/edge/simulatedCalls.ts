@@ -21,6 +21,7 @@ export function simulatedCalls(
 ): InProcessCalls & { close(): void } {
   const edge = createEdge(node, edgeLimits(config), SILENT, config.electionTimeoutMs, '')
   edge.leader.close()
+  edge.state.overload = null
   const leader = watchLeader(node, config.electionTimeoutMs, every)
   const pickLeaseId = () => leaseId(BigInt(1 + Math.floor(random() * 2 ** 52)))
   return {

@@ -67,7 +67,9 @@ export function openStream(edge: Edge, rpc: AnyStream, wire: StreamWire): OpenSt
       if (!over) wire.flow(reading)
     },
   }
-  const refusal = refusedByLearner(edge, rpc.name, null) ?? admit(edge, rpc, wire.meta)
+  const refusal = state.leaving
+    ? refuse('stopped')
+    : (refusedByLearner(edge, rpc.name, null) ?? admit(edge, rpc, wire.meta))
   if (refusal === null) {
     state.streams.add(self)
     handler = openGuarded(edge, rpc, { meta: wire.meta, carry: carrier(edge, wire.meta) }, out, act =>

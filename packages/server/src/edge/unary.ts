@@ -61,10 +61,17 @@ export interface Wire<Encoded> {
   readonly encode: (response: unknown) => Encoded
 }
 
+/** One object, so that a transport can keep its encoded form. */
+export const OVERLOADED: Refusal = refuse('tooManyRequests')
+
+/** Leases, locks, watches and operators get through an overload. */
+const SHED_SERVICE = 'etcdserverpb.KV'
+
 export function admit(edge: Edge, { labels }: AnyHandler, meta: CallMeta): Refusal | null {
   const { state, limits, leader } = edge
   if (state.stopping) return refuse('stopped')
-  if (state.pending > limits.pendingRequestsMax) return refuse('tooManyRequests')
+  if (state.pending > limits.pendingRequestsMax) return OVERLOADED
+  if (labels.service === SHED_SERVICE && state.overload?.admits(state.pending) === false) return OVERLOADED
   if (meta.clientVersion !== '' && !isVersionText(meta.clientVersion))
     return refuse('invalidClientApiVersion')
   if (meta.requireLeader && !leader.known()) return refuse('noLeader')
@@ -126,6 +133,7 @@ export function endUnary(
   if (stages !== null) edge.metrics.calls.stages(stages)
   edge.metrics.calls.message(rpc.labels, 'received')
   if (error === null) edge.metrics.calls.message(rpc.labels, 'sent')
+  if (rpc.labels.service === SHED_SERVICE) noticeOverload(edge, error, took, ended)
   if (took < edge.limits.slowRequestMs || rpc.waits === true) return
   edge.metrics.calls.slow(rpc.labels)
   logSlow(edge, {
@@ -139,6 +147,20 @@ export function endUnary(
     code,
     remote: meta.remote,
   })
+}
+
+function noticeOverload(
+  { state: { overload, pending }, logger }: Edge,
+  error: KvError | null,
+  took: number,
+  now: number,
+): void {
+  if (error !== null) overload?.failed(error.code, now)
+  else if (overload?.succeeded(took, pending, now) === true)
+    logger.warn(
+      { pending, tookMs: Math.round(took) },
+      'This member is overloaded, and refuses some reads and writes',
+    )
 }
 
 /** Those that took a millisecond or more. */

@@ -5,11 +5,13 @@ import { compareUrls } from './sameAddress.js'
 
 /**
  * The settings of a member that has no data yet, as all founders have them: --initial-cluster has to name this member
- * where --initial-advertise-peer-urls say that it is, if under other names. What it says is what the others know.
+ * where --initial-advertise-peer-urls say that it is, if under other names. What it says is what the others know. Only a
+ * member that joins by itself need not be there.
  */
 export async function agreeOnSelf(config: ServerConfig, names: Names): Promise<Parsed<ServerConfig>> {
-  const { name, initialCluster, advertisePeerUrls } = config
+  const { name, initialCluster, advertisePeerUrls, autoJoin } = config
   const own = initialCluster.find(member => member.name === name)
+  if (own === undefined && autoJoin) return accepted(config)
   if (own === undefined) return rejected(`--initial-cluster must contain this member, "${name}".`)
   if (own.peerUrls.join() === advertisePeerUrls.join()) return accepted(config)
   const sameness = await compareUrls(own.peerUrls, advertisePeerUrls, names)

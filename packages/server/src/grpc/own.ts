@@ -10,6 +10,7 @@ import type { Edge } from '../edge/edge.js'
 import { openStream, type StreamWire } from '../edge/stream.js'
 import { endSpan } from '../edge/span.js'
 import { openInSpan } from '../edge/traced.js'
+import { OVERLOADED } from '../edge/unary.js'
 import { overHttp2 } from '../http/http2.js'
 import type { CallMeta } from '../rpc/handler.js'
 import { LargeRange } from '../rpc/largeRange.js'
@@ -101,6 +102,14 @@ function statusOf(error: KvError): Status {
   return { code: grpc, details: message }
 }
 
+/** Beside the status, which cannot tell it: whether the refused write has had an effect. */
+const withOutcome = (error: KvError): Status => ({
+  ...statusOf(error),
+  metadata: [[OUTCOME_HEADER, error.outcome]],
+})
+
+const OVERLOADED_STATUS = withOutcome(OVERLOADED.error)
+
 /** One message, one answer. */
 class OneMessage extends UnaryCall implements CallSink {
   readonly #edge: Edge
@@ -142,10 +151,9 @@ class OneMessage extends UnaryCall implements CallSink {
     else this.#call.answer(value)
   }
 
-  /** Beside the status, which cannot tell it: whether the refused write has had an effect. */
   #refuse(error: KvError): void {
-    const metadata = this.#rpc.single === undefined ? [] : [[OUTCOME_HEADER, error.outcome] as const]
-    this.#call.refuse({ ...statusOf(error), metadata })
+    if (this.#rpc.single === undefined) this.#call.refuse(statusOf(error))
+    else this.#call.refuse(error === OVERLOADED.error ? OVERLOADED_STATUS : withOutcome(error))
   }
 }
 

@@ -1,5 +1,6 @@
+import { performance } from 'node:perf_hooks'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { pointRange, TRUSTED, utf8, type RangeOp, type Result } from '@kvorum/model'
+import { pointRange, rangeOp, TRUSTED, utf8, type Result } from '@kvorum/model'
 import { errorFor } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 
@@ -7,27 +8,41 @@ import type { Edge } from '../edge/edge.js'
 type Check = (edge: Edge) => Promise<string | null>
 
 /** A read of one key, which need not exist, of the keys alone. */
-const PROBE: RangeOp = {
-  kind: 'range',
-  range: pointRange(utf8('health')),
-  limit: 1,
-  revision: 0,
-  order: 'none',
-  target: 'key',
-  keysOnly: true,
-  countOnly: false,
-  minMod: 0,
-  maxMod: 0,
-  minCreate: 0,
-  maxCreate: 0,
+const PROBE = rangeOp(pointRange(utf8('health')), { limit: 1, keysOnly: true })
+
+type Probes = Record<'local' | 'linearizable', Promise<string | null> | null>
+
+const PROBES_OF = new WeakMap<Edge, Probes>()
+
+/** One of each kind at a time: checks that come meanwhile share its answer, so that many that wait cost the store nothing. */
+function probe(edge: Edge, serializable: boolean): Promise<string | null> {
+  const probes = PROBES_OF.get(edge) ?? { local: null, linearizable: null }
+  PROBES_OF.set(edge, probes)
+  const kind = serializable ? 'local' : 'linearizable'
+  return (probes[kind] ??= readOnce(edge, serializable).finally(() => (probes[kind] = null)))
 }
 
-async function probe(edge: Edge, serializable: boolean): Promise<string | null> {
+async function readOnce(edge: Edge, serializable: boolean): Promise<string | null> {
+  const begun = performance.now()
   const result: Result<unknown> = await edge.node.request(
     { kind: 'read', op: PROBE, serializable, authority: TRUSTED },
     { timeoutMs: edge.limits.requestTimeoutMs },
   )
-  return result.ok ? null : errorFor(result.error).message
+  const problem = result.ok ? null : errorFor(result.error).message
+  const tookMs = Math.round(performance.now() - begun)
+  if (tookMs > edge.limits.slowRequestMs)
+    edge.logger.warn({ tookMs, serializable, problem }, 'the read of a health check took too long')
+  return problem
+}
+
+/** By what this node knows, without asking anybody: balancers look every second. */
+function whoElseLeads({ node, state }: Edge): string | null {
+  const leader = node.leaderNode()
+  if (state.leaving) return 'stopping'
+  if (leader === node.self) return null
+  if (leader === 0n) return 'no leader is known'
+  const member = node.members().find(({ id }) => id === leader)
+  return `${member?.name || leader.toString(16)} leads`
 }
 
 const CHECKS = {
@@ -41,22 +56,28 @@ const CHECKS = {
   non_learner: edge => Promise.resolve(edge.node.status().learner ? 'this node is a learner' : null),
   /** The node's own opinion: it has a leader it can reach and its state machine keeps up. */
   caught_up: edge => {
+    if (edge.state.leaving) return Promise.resolve('stopping')
     const { ready, problems } = edge.node.status()
     return Promise.resolve(ready ? null : problems.join('; ') || 'not ready')
   },
+  leader: edge => Promise.resolve(whoElseLeads(edge)),
 } as const satisfies Readonly<Record<string, Check>>
 
 type CheckName = keyof typeof CHECKS
 
+/** By themselves: members that do not lead are as well as the one that does. */
+const LEADER_PATH = '/readyz/leader'
+
 /** Alive: this process can answer at all; never a matter of quorum. Ready: send it requests. */
-const PROBES: Readonly<Record<string, readonly CheckName[]>> = {
+const PATHS: Readonly<Record<string, readonly CheckName[]>> = {
   '/livez': ['serializable_read'],
   '/readyz': ['data_corruption', 'serializable_read', 'linearizable_read', 'non_learner', 'caught_up'],
 }
 
 export function addHealth(app: FastifyInstance, edge: Edge): void {
   app.get('/health', (request, reply) => health(edge, request, reply))
-  for (const [path, names] of Object.entries(PROBES)) {
+  app.get(LEADER_PATH, (request, reply) => checks(edge, LEADER_PATH, ['leader'], request, reply))
+  for (const [path, names] of Object.entries(PATHS)) {
     app.get(path, (request, reply) => checks(edge, path, names, request, reply))
     for (const name of names)
       app.get(`${path}/${name}`, (request, reply) => checks(edge, `${path}/${name}`, [name], request, reply))

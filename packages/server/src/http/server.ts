@@ -7,15 +7,18 @@ import { ETCD_API_VERSION, KVORUM_VERSION, refuse } from '@kvorum/model'
 import { gatewayError, wireError, type WireError } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { boundCalls } from './callsPerConnection.js'
+import type { ConsoleMode } from './console/modes.js'
+import { addConsole } from './console/routes.js'
 import { addDebugVars } from './debug.js'
 import { addGateway, sendError } from './gateway.js'
 import { addHealth } from './health.js'
 import { addHostCheck } from './host.js'
 import { overHttp2 } from './http2.js'
 import { allowKeyHeaders } from './kv/cors.js'
-import { routedPath } from './kv/key.js'
+import { isAboutKeys, routedPath } from './kv/key.js'
 import { addKeys, OPERATIONS } from './kv/routes.js'
 import { addOpenApi } from './openApi/routes.js'
+import { isFromElsewhere } from './origin.js'
 import { addWebSockets, type WebSockets } from './websocket.js'
 
 /** HTTP over sockets that somebody else accepted. */
@@ -30,12 +33,15 @@ export interface HttpFront {
 }
 
 const HEADERS_MS = 10_000
+/** Connections in use have had an answer by then, which told their clients to make new ones. */
+const IN_USE_MS = 500
 const IDLE_MS = 120_000
 
 export interface HttpOptions {
   readonly corsOrigins: readonly string[]
   /** Hosts that requests without TLS may name; '*' is any. */
   readonly hostWhitelist: readonly string[]
+  readonly console: ConsoleMode
 }
 
 /** Everything that is answered over HTTP. */
@@ -47,6 +53,7 @@ export async function createHttp(edge: Edge, options: HttpOptions): Promise<Http
   addGateway(app, edge)
   addKeys(app, edge)
   addOpenApi(app, OPERATIONS)
+  addConsole(app, options.console)
   addHealth(app, edge)
   addDebugVars(app, edge)
   app.get('/version', () => {
@@ -85,7 +92,16 @@ function createApp(): FastifyInstance {
   return app
 }
 
+/** From when clients are to go elsewhere, an answer is the last on its connection. */
+function endWhenLeaving(app: FastifyInstance, { state }: Edge): void {
+  app.addHook('onSend', (_request, reply, payload, done) => {
+    if (state.leaving) void reply.header('connection', 'close')
+    done(null, payload)
+  })
+}
+
 async function finish(app: FastifyInstance, edge: Edge): Promise<void> {
+  endWhenLeaving(app, edge)
   app.get('/metrics', async (_request, reply) =>
     reply.type(edge.metrics.contentType).send(await edge.metrics.render()),
   )
@@ -112,14 +128,17 @@ function front(app: FastifyInstance, edge: Edge, webSockets: WebSockets | null):
     { open: () => NO_GRPC, openHttp: call => overHttp2(call, accept) },
     { limits: { callsMax: edge.limits.streamsPerConnectionMax } },
   )
+  let closing: NodeJS.Timeout | undefined
   return {
     accept,
     acceptHttp2: socket => http2.accept(socket),
     drain: graceMs => {
-      server.closeIdleConnections()
+      // Closed at once, a connection could end while its next request is on the way: see `endWhenLeaving`.
+      closing = setInterval(() => server.closeIdleConnections(), IN_USE_MS)
       http2.drain(graceMs)
     },
     close: async () => {
+      clearInterval(closing)
       http2.close()
       webSockets?.close()
       // Ends the periodic check too; the error says that the server never listened.
@@ -140,6 +159,9 @@ function takeAnyBody(app: FastifyInstance): void {
   })
 }
 
+const isSafe = (method: string): boolean => method === 'GET' || method === 'HEAD'
+const UNNAMED = 'The page that sends this is of an origin that --cors does not name.\n'
+
 function addCors(app: FastifyInstance, origins: readonly string[]): void {
   const any = origins.includes('*')
   app.addHook('onRequest', (request, reply, done) => {
@@ -154,6 +176,14 @@ function addCors(app: FastifyInstance, origins: readonly string[]): void {
       if (!any) reply.raw.setHeader('vary', 'origin')
     }
     if (request.method === 'OPTIONS') void reply.code(200).send()
+    // Some writes are sent without asking first, and the page only cannot read the answer. Keys have a guard of their own.
+    else if (
+      allowed === undefined &&
+      !isSafe(request.method) &&
+      !isAboutKeys(request.url) &&
+      isFromElsewhere(request.headers)
+    )
+      void reply.code(403).type('text/plain; charset=utf-8').send(UNNAMED)
     else done()
   })
 }

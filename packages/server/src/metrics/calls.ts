@@ -25,6 +25,14 @@ export interface CallMetrics {
   sent(bytes: number): void
   /** Writes that had no leader, or no answer in time. */
   failedWrites(): number
+  totals(): CallTotals
+}
+
+/** Reads and writes of keys since the start, and how long they took; see Durations.counts. */
+export interface CallTotals {
+  readonly writes: number
+  readonly reads: number
+  readonly durations: readonly number[]
 }
 
 /** How long calls took, by what came of them. */
@@ -129,6 +137,15 @@ export function createCallMetrics(registry: Registry): CallMetrics {
     sent: count => void (bytes.sent += count),
     failedWrites: () =>
       ALL_CALLS.filter(isWrite).reduce((sum, call) => sum + tallyOf(call).byCode.get('UNAVAILABLE')!, 0),
+    totals: () => {
+      const endedOf = (calls: readonly CallLabels[]): number =>
+        calls.reduce((sum, call) => sum + endedCalls(tallyOf(call)), 0)
+      return {
+        writes: endedOf(WRITING),
+        reads: endedOf(READING),
+        durations: Durations.counts([...WRITING, ...READING].flatMap(call => tallyOf(call).all())),
+      }
+    },
   }
 }
 
@@ -136,6 +153,11 @@ const WRITES: ReadonlySet<string> = new Set([
   ...['Put', 'DeleteRange', 'Txn', 'Compact', 'LeaseGrant', 'LeaseRevoke'],
 ])
 const isWrite = ({ method }: CallLabels): boolean => WRITES.has(method)
+
+const WRITING = ALL_CALLS.filter(isWrite)
+const READING = ALL_CALLS.filter(({ method }) => method === 'Range' || method === 'RangeStream')
+
+const endedCalls = ({ byCode }: Tally): number => [...byCode.values()].reduce((sum, count) => sum + count, 0)
 
 const DURATION = 'kvorum_request_duration_seconds'
 const HANDLING = 'grpc_server_handling_seconds'

@@ -22,6 +22,7 @@ const HELP: Readonly<Record<string, string>> = {
   mvccRanges: 'Ranges read.',
   mvccTxns: 'Transactions carried out.',
   mvccCompactedVersions: 'Versions of keys removed by compaction.',
+  leases: 'Leases that this node keeps.',
   watchStreams: 'Open watch streams.',
   watchers: 'Watchers.',
   slowWatchers: 'Watchers that are behind.',

@@ -9,6 +9,8 @@ const BUCKETS = Array.from({ length: 14 }, (_, exponent) => 0.001 * 2 ** exponen
 export interface DiskTimes {
   readonly log: (port: LogPort) => LogPort
   readonly store: (port: StorePort) => StorePort
+  /** The latest writes to the log, in milliseconds of the monotonic clock. */
+  readonly latestWrites: () => readonly DiskWrite[]
   /** How long the oldest work that is under way has taken so far; 0: there is none. */
   readonly longestMs: () => number
 }
@@ -29,21 +31,40 @@ export function createDiskTimes(registry: Registry): DiskTimes {
     'Always empty: the state store takes the place of saved snapshots.',
   )
   const work = new UnderWay()
+  const writes: DiskWrite[] = []
   return {
     log: port => ({
       ...port,
-      append: work.timed(order => port.append(order), synced),
+      append: work.timed(
+        order => port.append(order),
+        write => {
+          synced.observe(write.ms / 1000)
+          if (writes.length === WRITES_MAX) writes.shift()
+          writes.push(write)
+        },
+      ),
       cover: work.timed(() => port.cover()),
       close: work.timed(() => port.close()),
     }),
     store: port => ({
       ...port,
-      batch: work.timed((writes, options) => port.batch(writes, options), committed),
+      batch: work.timed(
+        (writes, options) => port.batch(writes, options),
+        ({ ms }) => committed.observe(ms / 1000),
+      ),
       close: work.timed(() => port.close()),
     }),
+    latestWrites: () => writes,
     longestMs: () => work.longestMs(),
   }
 }
+
+export interface DiskWrite {
+  readonly at: number
+  readonly ms: number
+}
+
+const WRITES_MAX = 512
 
 /** What the disk has been given and has not finished, in the order in which it was given. */
 class UnderWay {
@@ -51,7 +72,7 @@ class UnderWay {
 
   timed<Arguments extends readonly unknown[], Value>(
     act: (...given: Arguments) => Promise<Value>,
-    histogram: Histogram | null = null,
+    ended: (took: DiskWrite) => void = () => {},
   ): (...given: Arguments) => Promise<Value> {
     return async (...given) => {
       const id = Symbol('work')
@@ -61,7 +82,7 @@ class UnderWay {
         return await act(...given)
       } finally {
         this.#begun.delete(id)
-        histogram?.observe((performance.now() - begun) / 1000)
+        ended({ at: begun, ms: performance.now() - begun })
       }
     }
   }
@@ -73,4 +94,9 @@ class UnderWay {
 }
 
 /** Nothing is measured. */
-export const UNTIMED: DiskTimes = { log: port => port, store: port => port, longestMs: () => 0 }
+export const UNTIMED: DiskTimes = {
+  log: port => port,
+  store: port => port,
+  latestWrites: () => [],
+  longestMs: () => 0,
+}

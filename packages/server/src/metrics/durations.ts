@@ -28,6 +28,13 @@ export class Durations {
     this.#sum += seconds
   }
 
+  /** How many there were in each bucket, over all of them. */
+  static counts(all: readonly Durations[]): readonly number[] {
+    return [...BOUNDS, Infinity].map((_, bucket) =>
+      all.reduce((count, durations) => count + (durations.#counts[bucket] ?? 0), 0),
+    )
+  }
+
   /** One histogram of what all of them have counted; `buckets` are some of their bounds. */
   static samples(
     all: readonly Durations[],
@@ -56,4 +63,13 @@ export class Durations {
       count += this.#counts[bucket]!
     return count
   }
+}
+
+/** The bound in seconds that this share of what was counted between two moments stayed within; 0: there was nothing. */
+export function percentileOf(share: number, now: readonly number[], before: readonly number[]): number {
+  const counts = now.map((count, bucket) => count - before[bucket]!)
+  let left = share * counts.reduce((sum, count) => sum + count, 0)
+  if (left === 0) return 0
+  const bucket = counts.findIndex(count => (left -= count) <= 0)
+  return BOUNDS[Math.min(bucket, BOUNDS.length - 1)]!
 }

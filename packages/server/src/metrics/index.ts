@@ -3,7 +3,9 @@ import type { KvNode } from '@kvorum/model'
 import { createCallMetrics, type CallMetrics } from './calls.js'
 import { createNodeMetrics } from './node.js'
 import { createProcessMetrics } from './process.js'
+import { createQuotaMetrics } from './quotas.js'
 import { createTlsMetrics } from './tls.js'
+import type { Quotas } from '../quotas/quotas.js'
 import type { TlsStatus } from '../tls/setup.js'
 
 export interface ServerMetrics {
@@ -22,12 +24,15 @@ export interface MetricSources {
   /** Events of watches that wait for their connections. */
   readonly pendingEvents: () => number
   readonly tls: () => TlsStatus
+  /** Null: there are none. */
+  readonly quotas: Quotas | null
 }
 
 export function createMetrics(registry: Registry, node: KvNode, edge: MetricSources): ServerMetrics {
   const calls = createCallMetrics(registry)
   const ofNode = createNodeMetrics(registry, node, { ...edge, failedWrites: () => calls.failedWrites() })
   const readTls = createTlsMetrics(registry, edge.tls)
+  const readQuotas = createQuotaMetrics(registry, edge.quotas)
   const ofProcess = createProcessMetrics(registry)
   const health = (name: string, help: string): Counter => new Counter({ name, help, registers: [registry] })
   const well = health('etcd_server_health_success', 'Successful health checks.')
@@ -40,6 +45,7 @@ export function createMetrics(registry: Registry, node: KvNode, edge: MetricSour
       ofNode.read()
       ofProcess.read()
       readTls()
+      readQuotas()
       return registry.metrics()
     },
     close: () => ofProcess.close(),

@@ -46,6 +46,11 @@ const READINGS: readonly (readonly [name: string, help: string, read: Reading])[
   ],
   ['kvorum_term', 'Raft term of the meta group.', status => status.term],
   ['kvorum_ready', 'Whether this node is ready to serve requests.', status => flag(status.ready)],
+  [
+    'kvorum_slow',
+    'Whether the disk or event loop of this node is so slow that it gives its leaderships away.',
+    status => flag(status.slowness !== null),
+  ],
   ['kvorum_groups', 'Number of Raft groups on this node.', status => status.groups.length],
   [
     'kvorum_groups_led',
@@ -89,7 +94,7 @@ const ETCD_NAMES: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** What does not only grow, or is known under its plain name, is no counter in Prometheus' sense. */
-const GAUGE = /_(max|seconds|bytes|pending|open|streams)$|watchers$/
+const GAUGE = /_(max|seconds|bytes|pending|open|streams)$|watchers$|^leases$/
 
 export interface NodeMetrics {
   /** Takes a fresh reading of the node into the registry. */

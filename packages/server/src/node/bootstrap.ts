@@ -1,6 +1,6 @@
-import { groupId, replicaId, type Replica } from '@kvorum/model'
+import { groupId, replicaId, type NodeId, type Replica } from '@kvorum/model'
 import { foundingMeta, type Bootstrap } from '@kvorum/node'
-import { initialPlaces, rangesBetween } from '@kvorum/placement'
+import { initialPlaces, rangesBetween, type NodeRecord } from '@kvorum/placement'
 import type { NodeSetup } from '../wiring.js'
 
 /**
@@ -18,14 +18,7 @@ export function bootstrapOf({
   const nodes = members.map(({ id }) => id)
   const places = wanted === 0 ? null : initialPlaces(nodes, ranges.length, wanted)
   return {
-    nodes: members.map(({ id, peerUrls }) => ({
-      id,
-      name: '',
-      peerUrls,
-      clientUrls: [],
-      learner: false,
-      serverVersion: '',
-    })),
+    nodes: members.map(({ id, peerUrls }) => notStarted(id, peerUrls)),
     metaConfig: foundingMeta(replicas, places !== null),
     shards: ranges.map((range, at) => ({
       group: groupId(at + 1),
@@ -40,3 +33,13 @@ export function bootstrapOf({
     joined: null,
   }
 }
+
+/** A member of which no more is known than where it is reached. */
+export const notStarted = (id: NodeId, peerUrls: readonly string[]): NodeRecord => ({
+  id,
+  name: '',
+  peerUrls,
+  clientUrls: [],
+  learner: false,
+  serverVersion: '',
+})

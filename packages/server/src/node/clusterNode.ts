@@ -6,6 +6,7 @@ import { crc32 } from 'node:zlib'
 import {
   assert,
   ETCD_API_VERSION,
+  FIRST_LEVEL,
   incarnation,
   LEVEL,
   LIMITS,
@@ -23,7 +24,8 @@ import {
 import { PeerTransport, silenceAfter, type TransportEvents } from '@kvorum/peer'
 import {
   FileDisk,
-  type LevelEngine,
+  type DiskCipher,
+  type StateEngine,
   createStore,
   glanceAtLog,
   levelIn,
@@ -32,6 +34,10 @@ import {
   type OpenedLog,
   syncDirectory,
 } from '@kvorum/storage'
+import { openDataKeys, type DataKeys } from '../encryption/dataKeys.js'
+import { ENCRYPTED_LEVEL, encryptLog } from '../encryption/encryptLog.js'
+import { finishEncrypting, StoreEncryption } from '../encryption/storeEncryption.js'
+import { DeadMembers } from '../replacement/deadMembers.js'
 import { isRestoring } from '../snapshot/restore.js'
 import { StartError, type NodeSetup } from '../wiring.js'
 import { addressOf, saidAddresses } from './address.js'
@@ -41,11 +47,15 @@ import { moveLog, placeLog } from './logFolder.js'
 import { logPort } from './logPort.js'
 import { tendStrays } from './logStrays.js'
 import { isInDoubt, mended } from './mendedLog.js'
+import { MetaChecksum } from './metaChecksum.js'
+import { additionOf } from './newMember.js'
 import { findPlace, type Place } from './place.js'
 import { fileSystemOf, roomNeedsOf, type FileSystem } from './roomNeeds.js'
-import { appendWithReserve } from './startRoom.js'
+import { scrub } from './scrubbing.js'
+import { appendWithReserve, writeWithReserve } from './startRoom.js'
 import { markDamaged, openState, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
 import { storePort } from './storePort.js'
+import { Questions } from './questions.js'
 import { StoreReserve } from './storeReserve.js'
 
 /**
@@ -63,16 +73,40 @@ export async function createClusterNode(setup: NodeSetup): Promise<KvNode> {
   }
   const directory = join(dataDir, 'store-0')
   const places = statePlaces(directory)
+  await finishEncrypting(places)
   await placeLog(directory, setup.config.walDir)
   await makeDirectories(dataDir, directory, [places.state, places.log])
-  const known = { knows: setup.config.level }
+  const keys = await openDataKeys(directory, setup.config, setup.logger)
+  try {
+    return await createWith(setup, places, directory, keys)
+  } catch (error) {
+    keys?.close()
+    throw error
+  }
+}
+
+async function createWith(
+  setup: NodeSetup,
+  places: StatePlaces,
+  directory: string,
+  keys: DataKeys | null,
+): Promise<KvNode> {
+  const { dataDir } = setup.config
+  const cipher = keys?.cipher ?? null
+  const known = { knows: setup.config.level, cipher }
   // The state store changes files when it is opened: what a later release has marked is left as it is.
   const glancedDisk = new FileDisk(places.log)
   const glance = await glanceAtLog(glancedDisk, known)
   await glancedDisk.close()
   if (glance.later !== null) throw new StartError(`${glance.later}${lowered(setup.config.level)}`)
+  await writeWithReserve(places.reserves, async () => keys?.save())
   const { writeBufferBytes } = roomNeedsOf((await fileSystemOf(dataDir)).bytes)
-  const engine = await openState(places, { writeBufferBytes }, setup.logger, Date.now())
+  const options = { writeBufferBytes }
+  const ofLog = (): Promise<void> => encryptLog(places.log, known)
+  const encryption =
+    cipher === null ? null : new StoreEncryption(places, cipher, options, setup.logger, ofLog)
+  const lastStart = glance.recovered?.kind === 'recovered' ? glance.recovered.boot?.boot : undefined
+  const engine = await openState(places, options, setup.logger, Date.now(), encryption, lastStart)
   if (await moveLog(directory, setup.config.walDir))
     setup.logger.info({ directory: setup.config.walDir }, 'the log was moved to --wal-dir')
   await tendStrays(places.log, setup.logger)
@@ -90,9 +124,15 @@ export async function createClusterNode(setup: NodeSetup): Promise<KvNode> {
     await engine.close()
     throw error
   })
-  const log = await openOwnLog(setup, { engine, disk, opened, place, directory: places.log })
-  const identity = await bootLog(log.store, log.boot, place.bootstrap.level ?? null)
+  const log = await openOwnLog(setup, { engine, disk, opened, place, directory: places.log, cipher })
+  const level = Math.max(
+    place.bootstrap.level ?? FIRST_LEVEL,
+    cipher === null ? FIRST_LEVEL : ENCRYPTED_LEVEL,
+  )
+  const identity = await bootLog(log.store, log.boot, level)
   const storeInDoubt = log.boot !== null && isInDoubt(engine, log.boot)
+  const metaChecksum = await MetaChecksum.read(need => engine.fetch(need), identity.boot)
+  await engine.batch([metaChecksum.row], { sync: false })
   // Where it looks for missing rows, it may end before it has found them: then the next start has to look, too.
   if (!storeInDoubt) await engine.begin(identity.boot)
   const initial: NodeInitial = {
@@ -107,7 +147,7 @@ export async function createClusterNode(setup: NodeSetup): Promise<KvNode> {
     bootstrap: place.bootstrap,
   }
   const reserve = new StoreReserve(directory, writeBufferBytes)
-  return startRuntime(setup, place, initial, log.store, { engine, places, reserve })
+  return startRuntime(setup, place, initial, log.store, { engine, places, reserve, keys, metaChecksum })
 }
 
 /** Their names have to be as durable as what is written into them. */
@@ -123,22 +163,28 @@ async function makeDirectories(dataDir: string, store: string, paths: readonly s
 const lowered = (level: Level): string => (level < LEVEL ? ' --level was given: leave it out.' : '')
 
 interface OpenState {
-  readonly engine: LevelEngine
+  readonly engine: StateEngine
   readonly places: StatePlaces
   readonly reserve: StoreReserve
+  readonly keys: DataKeys | null
+  readonly metaChecksum: MetaChecksum
 }
 
 async function startRuntime(
-  { config, logger, fatal, again, peerTls, diskTimes, peerTallies, transport }: NodeSetup,
+  setup: NodeSetup,
   { cluster, self, bootstrap }: Place,
   initial: NodeInitial,
   log: LogStore,
-  { engine, places, reserve }: OpenState,
+  { engine, places, reserve, keys, metaChecksum }: OpenState,
 ): Promise<KvNode> {
+  const { config, logger, fatal, again, peerTls, diskTimes, peerTallies, transport } = setup
+  const { questions = new Questions() } = setup
   const look = (): Promise<FileSystem> => fileSystemOf(config.dataDir)
   const storeRoom = new DiskRoom(look, logger)
   const clientRoom = new ClientRoom(look, () => storeRoom.isAwaited)
   let endTidying = (): void => undefined
+  const scrubbing = new AbortController()
+  let deadMembers: DeadMembers | undefined
   let damage: string | null = null
   const damaged = (problem: string): void => {
     if (damage === null) markDamaged(places)
@@ -170,6 +216,7 @@ async function startRuntime(
         clientUrls: config.advertiseClientUrls,
         peerUrls: config.advertisePeerUrls,
         serverVersion: ETCD_API_VERSION,
+        zone: config.zone,
         level: config.level,
         seed: randomBytes(4).readUInt32BE(),
         electionTimeoutMs: config.electionTimeoutMs,
@@ -186,6 +233,7 @@ async function startRuntime(
           ...DEFAULT_BALANCE,
           deadAfterMs: config.deadNodeAfterMs,
           splitBytes: config.shardSplitBytes,
+          mergeBytes: config.shardMergeBytes,
         },
         slowApplyMs: config.slowApplyMs,
         checksum: (bytes, seed) => crc32(bytes, seed),
@@ -195,17 +243,36 @@ async function startRuntime(
       store: diskTimes.store(
         storePort(engine, storeRoom, {
           reserve,
+          metaChecksum,
           unproven: initial.storeInDoubt === true ? initial.identity.boot : null,
           damaged,
-          closing: () => endTidying(),
+          closing: () => {
+            endTidying()
+            deadMembers?.close()
+            scrubbing.abort()
+            keys?.close()
+          },
         }),
       ),
       clock: { monotonic: () => performance.now(), wall: () => Date.now() },
       logger,
       fatal: reason => (damage === null ? fatal(reason) : again(damage)),
-      transport: events => transport?.(events, [...peers.keys()]) ?? overConnections(events),
+      addition: peerUrls => (config.autoJoin ? additionOf(peerUrls, config.strictReconfigCheck) : null),
+      removal: peerUrls => deadMembers?.removalFor(peerUrls) ?? null,
+      transport: async events => {
+        const shared = questions.events(events)
+        return questions.port(
+          (await transport?.(shared, [...peers.keys()])) ?? (await overConnections(shared)),
+        )
+      },
     })
     endTidying = tidyWhenWhole(places, node, logger)
+    if (config.autoReplace) deadMembers = new DeadMembers(node, config.deadNodeAfterMs)
+    void scrub(places.state, logger, scrubbing.signal).then(problem => {
+      if (problem === null) return
+      damaged(problem)
+      again(`The state store is damaged: ${problem}`)
+    })
     return node
   } catch (error) {
     await log.close()
@@ -241,15 +308,16 @@ interface OwnLog {
 }
 
 interface OwnLogParts {
-  readonly engine: LevelEngine
+  readonly engine: StateEngine
   readonly disk: FileDisk
   readonly opened: Exclude<OpenedLog, { kind: 'refused' }>
   readonly place: Place
   readonly directory: string
+  readonly cipher: DiskCipher | null
 }
 
 async function openOwnLog({ logger }: NodeSetup, parts: OwnLogParts): Promise<OwnLog> {
-  const { engine, disk, opened, directory } = parts
+  const { engine, disk, opened, directory, cipher } = parts
   const { cluster, self } = parts.place
   if (opened.kind === 'fresh') {
     if (!(await isEmpty(engine))) {
@@ -263,7 +331,7 @@ async function openOwnLog({ logger }: NodeSetup, parts: OwnLogParts): Promise<Ow
       incarnation: incarnation(randomBytes(8).readBigUInt64BE()),
     }
     return {
-      store: await createStore(disk, identity),
+      store: await createStore(disk, identity, { cipher }),
       boot: null,
       admitted: false,
       peers: [],
@@ -295,14 +363,14 @@ async function openOwnLog({ logger }: NodeSetup, parts: OwnLogParts): Promise<Ow
   }
 }
 
-async function isEmpty(engine: LevelEngine): Promise<boolean> {
+async function isEmpty(engine: StateEngine): Promise<boolean> {
   const everything = { gte: Buffer.of(), lt: Buffer.alloc(16, 0xff), reverse: false, values: false }
   const { pages } = await engine.fetch({ gets: [], scans: [{ ...everything, rowsMax: 1, bytesMax: 1 }] })
   return pages[0]!.rows.length === 0
 }
 
 /** Counts this start, durably, before anybody hears of it. */
-async function bootLog(log: LogStore, last: BootIdentity | null, level: Level | null): Promise<BootIdentity> {
+async function bootLog(log: LogStore, last: BootIdentity | null, level: Level): Promise<BootIdentity> {
   const boot: BootIdentity = {
     incarnation: incarnation(log.log.identity.incarnation),
     boot: (last?.boot ?? 0) + 1,

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { BootIdentity } from '@kvorum/model'
 import { mendLogs, type DamagedLog, type PersistOrder } from '@kvorum/node'
-import { FileDisk, openLog, type LevelEngine, type OpenedLog, type RecoverOptions } from '@kvorum/storage'
+import { FileDisk, openLog, type StateEngine, type OpenedLog, type RecoverOptions } from '@kvorum/storage'
 import type { Logger } from '../logging.js'
 import { appendWithReserve } from './startRoom.js'
 import { isDamage } from './stateStore.js'
@@ -13,12 +13,12 @@ export interface FoundLog {
 
 export interface LogPlace {
   readonly directory: string
-  readonly engine: LevelEngine
+  readonly engine: StateEngine
   readonly logger: Logger
 }
 
 /** Whether the state store may lack rows without a trace: nothing proves that the last start of this directory wrote it. */
-export const isInDoubt = ({ found }: LevelEngine, last: BootIdentity | null): boolean =>
+export const isInDoubt = ({ found }: StateEngine, last: BootIdentity | null): boolean =>
   last === null || found.lastStart !== last.boot
 
 /** The log as it was found, or mended: what damage took of it, and the state store has applied, is missed by nobody. */
@@ -48,7 +48,7 @@ export async function mended(
   return { disk, opened: await openLog(disk, null, options) }
 }
 
-async function mendingOf(log: DamagedLog, engine: LevelEngine): Promise<PersistOrder['groups']> {
+async function mendingOf(log: DamagedLog, engine: StateEngine): Promise<PersistOrder['groups']> {
   const step = mendLogs(log, (bytes, seed) => crc32(bytes, seed))
   try {
     let state = step.next()

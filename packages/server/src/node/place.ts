@@ -1,36 +1,22 @@
-import {
-  MalformedError,
-  type ClusterId,
-  type Incarnation,
-  type JoinAnswer,
-  type NodeId,
-  type ReplicaId,
-} from '@kvorum/model'
+import { MalformedError, type ClusterId, type NodeId, type ReplicaId } from '@kvorum/model'
 import { REFUSAL_SENTENCES, votersOf, type Bootstrap } from '@kvorum/node'
-import { askToJoin } from '@kvorum/peer'
-import {
-  decodeMetaRow,
-  FIRST_MAP,
-  formerMember,
-  META_ROW,
-  seatOf,
-  type MetaRow,
-  type NodeRecord,
-} from '@kvorum/placement'
-import type { LevelEngine } from '@kvorum/storage'
+import { decodeMetaRow, FIRST_MAP, formerMember, META_ROW, seatOf, type MetaRow } from '@kvorum/placement'
+import type { StateEngine } from '@kvorum/storage'
 import { foundersDirectory, type DirectoryIdentity } from '../founding/founders.js'
 import { recordedFounding, recordFounding } from '../founding/record.js'
 import { ruleInUse } from '../founding/ruleInUse.js'
+import { replacedStores } from '../replacement/unusableStore.js'
 import { foundersSetup, StartError, type NodeSetup } from '../wiring.js'
-import { addressOf } from './address.js'
 import { bootstrapOf } from './bootstrap.js'
+import { newcomer, placeAmongRunning } from './newcomer.js'
 import { claimsAnother, tellWhatCounts, type KnownMember } from './ownership.js'
 
 /**
  * Which member of which cluster this start is, and what it begins with:
  *
  *     founder       named by --initial-cluster; ids are computed from it, the groups begin as it says
- *     newcomer      --initial-cluster-state existing and an empty directory: it asks the members who it is
+ *     newcomer      --initial-cluster-state existing and an empty directory: it asks the members who it is;
+ *                   with --auto-join as well where it is no founder, or was one
  *     here before   the directory knows, and no flag says it better
  */
 export interface Place {
@@ -42,13 +28,20 @@ export interface Place {
 /** `store` is the folder in which the log is. */
 export async function findPlace(
   setup: NodeSetup,
-  engine: LevelEngine,
+  engine: StateEngine,
   directory: DirectoryIdentity | null,
   store: string,
 ): Promise<Place> {
   const { self, config } = setup
   if (directory !== null) return ownPlace(setup, engine, directory, store)
   if (config.initialClusterState === 'existing') return newcomer(setup, null)
+  if (config.autoJoin) {
+    const isFounder =
+      config.initialCluster.some(({ name }) => name === config.name) &&
+      replacedStores(config.dataDir).length === 0
+    const place = isFounder ? await placeAmongRunning(setup) : await newcomer(setup, null)
+    if (place !== null) return place
+  }
   // Looked at before, unless there was a log that turned out to hold nothing.
   if (!setup.members.some(({ id }) => id === self))
     throw new StartError(
@@ -63,7 +56,7 @@ export async function findPlace(
 
 async function ownPlace(
   setup: NodeSetup,
-  engine: LevelEngine,
+  engine: StateEngine,
   directory: DirectoryIdentity,
   store: string,
 ): Promise<Place> {
@@ -153,7 +146,7 @@ function formerSeat(meta: MetaRow, self: NodeId): { replica: ReplicaId; founder:
  * What this node has applied of the meta group's log; null: nothing. Of a row that is damaged the members' log says more
  * soon; what the store has of shards it has all the same.
  */
-async function metaRowIn(engine: LevelEngine): Promise<MetaRow | 'damaged' | null> {
+async function metaRowIn(engine: StateEngine): Promise<MetaRow | 'damaged' | null> {
   const { values } = await engine.fetch({ gets: [META_ROW], scans: [] })
   const row = values[0] ?? null
   try {
@@ -179,66 +172,3 @@ function foundersBootstrap(setup: NodeSetup, meta: MetaRow | null): Bootstrap {
 
 /** Whether there are shards by now that did not begin with the cluster. */
 const isChanged = ({ shards }: MetaRow): boolean => shards.version > FIRST_MAP
-
-const notStarted = (id: NodeId, peerUrls: readonly string[]): NodeRecord => ({
-  id,
-  name: '',
-  peerUrls,
-  clientUrls: [],
-  learner: false,
-  serverVersion: '',
-})
-
-const ASK_MS = 5_000
-const PAUSE_MS = 500
-/** How long a newcomer looks for somebody who can tell it who it is. */
-const LOOK_MS = 60_000
-
-async function newcomer(setup: NodeSetup, directory: DirectoryIdentity | null): Promise<Place> {
-  const answer = await askMembers(setup, (directory?.incarnation ?? 0n) as Incarnation)
-  if (directory !== null && (answer.node !== directory.nodeId || answer.cluster !== directory.clusterId)) {
-    throw new StartError(
-      'The data directory belongs to another member than the one that was added with these peer URLs: ' +
-        'use an empty directory.',
-    )
-  }
-  return {
-    cluster: answer.cluster,
-    self: answer.node,
-    bootstrap: {
-      nodes: answer.members.map(({ node, peerUrls }) => notStarted(node, peerUrls)),
-      metaConfig: votersOf([]),
-      shards: answer.shards.map(shard => ({ ...shard, replicas: [] })),
-      joined: answer.replica as ReplicaId,
-      level: answer.level,
-    },
-  }
-}
-
-async function askMembers(
-  { config, logger, peerTls }: NodeSetup,
-  incarnation: Incarnation,
-): Promise<Extract<JoinAnswer, { kind: 'member' }>> {
-  const others = config.initialCluster
-    .flatMap(({ peerUrls }) => peerUrls)
-    .filter(url => !config.advertisePeerUrls.includes(url))
-  if (others.length === 0) {
-    throw new StartError(
-      '--initial-cluster-state=existing needs --initial-cluster with members of the cluster to join.',
-    )
-  }
-  const until = Date.now() + LOOK_MS
-  for (;;) {
-    for (const url of others) {
-      const request = { peerUrls: config.advertisePeerUrls, incarnation, level: config.level }
-      const answer = await askToJoin(addressOf(url), request, ASK_MS, peerTls)
-      if (answer.kind === 'member') return answer
-      if (answer.kind === 'refused') throw new StartError(answer.reason)
-    }
-    if (Date.now() > until) {
-      throw new StartError(`No member of the cluster to join answered at ${others.join(', ')}.`)
-    }
-    logger.info({ asked: others.length }, 'waiting for a member of the cluster to answer')
-    await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
-  }
-}

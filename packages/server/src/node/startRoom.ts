@@ -19,6 +19,20 @@ export async function openWithReserve<Store>(
   }
 }
 
+/** Writes a small file; once more without the files in reserve, if the disk is full. */
+export async function writeWithReserve(
+  reserves: readonly string[],
+  write: () => Promise<void>,
+): Promise<void> {
+  try {
+    await write()
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if ((code !== 'ENOSPC' && code !== 'EDQUOT') || !(await giveUp(reserves))) throw error
+    await write()
+  }
+}
+
 /** Whether there was any. */
 async function giveUp(reserves: readonly string[]): Promise<boolean> {
   const removed = await Promise.allSettled(reserves.map(file => unlink(file)))

@@ -3,9 +3,20 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { LIMITS, type KvNode } from '@kvorum/model'
 import { META_ROW } from '@kvorum/placement'
-import { EngineError, LevelEngine, RESERVE_FILE, syncDirectory, type LevelOptions } from '@kvorum/storage'
+import {
+  EncryptedEngine,
+  EngineError,
+  findDamagedTable,
+  LevelEngine,
+  RESERVE_FILE,
+  syncDirectory,
+  type LevelOptions,
+  type StateEngine,
+} from '@kvorum/storage'
+import type { StoreEncryption } from '../encryption/storeEncryption.js'
 import type { Logger } from '../logging.js'
 import { StartError } from '../wiring.js'
+import { verifyMetaRows } from './metaChecksum.js'
 import { openWithReserve } from './startRoom.js'
 import { storeReserveOf } from './storeReserve.js'
 
@@ -40,31 +51,36 @@ export const statePlaces = (store: string): StatePlaces => ({
 
 const MARK = 'DAMAGED'
 
+/** `lastStart`: the newest start that the log knows of. */
 export async function openState(
   places: StatePlaces,
   options: Partial<LevelOptions>,
   logger: Logger,
   now: number,
-): Promise<LevelEngine> {
+  encryption: StoreEncryption | null = null,
+  lastStart = 0,
+): Promise<StateEngine> {
+  let problem = 'found before this start'
   if (!existsSync(join(places.state, MARK))) {
     try {
-      const engine = await openReadable(places, options)
+      const engine = await openReadable(places, options, encryption, lastStart)
       tellOfCut(engine, logger)
       return engine
     } catch (error) {
       if (!(error instanceof EngineError)) throw error
       if (!isDamage(error)) throw new StartError(error.message)
+      problem = firstCause(error)
     }
   }
   await setAside(places, now)
   logger.error(
-    { directory: places.aside },
+    { directory: places.aside, problem },
     'The state store is damaged. A new one is built from the log and the other members',
   )
-  return LevelEngine.open(places.state, options)
+  return readAs(await LevelEngine.open(places.state, options), encryption)
 }
 
-function tellOfCut({ found: { cut } }: LevelEngine, logger: Logger): void {
+function tellOfCut({ found: { cut } }: StateEngine, logger: Logger): void {
   if (cut === null) return
   const what = 'The machine lost power while the state store was being written'
   logger.warn({ ...cut }, `${what}: it is reset to its last complete state, and the log is applied again`)
@@ -74,8 +90,12 @@ function tellOfCut({ found: { cut } }: LevelEngine, logger: Logger): void {
 async function openReadable(
   { state, reserves }: StatePlaces,
   options: Partial<LevelOptions>,
-): Promise<LevelEngine> {
-  const engine = await openWithReserve(reserves, () => LevelEngine.open(state, options))
+  encryption: StoreEncryption | null,
+  lastStart: number,
+): Promise<StateEngine> {
+  // Before LevelDB can merge it into a new table. It counts only once the lock has shown that the store is ours.
+  const damage = await findDamagedTable(state)
+  const level = await openWithReserve(reserves, () => LevelEngine.open(state, options))
   const first = {
     gte: Buffer.of(),
     lt: Buffer.of(0xff),
@@ -85,12 +105,22 @@ async function openReadable(
     bytesMax: 1,
   }
   try {
+    if (damage !== null) throw damage
+    const engine = await readAs(level, encryption)
     await engine.fetch({ gets: [META_ROW], scans: [first] })
+    await verifyMetaRows(need => engine.fetch(need), lastStart)
     return engine
   } catch (error) {
-    await engine.close()
+    await level.close()
     throw error
   }
+}
+
+/** What is not encrypted yet, and should be, is when this resolves. */
+async function readAs(level: LevelEngine, encryption: StoreEncryption | null): Promise<StateEngine> {
+  if (encryption !== null) return encryption.over(level)
+  if (!(await EncryptedEngine.isIn(level))) return level
+  throw new StartError('The state store is encrypted: name the file with its keys in --encryption-key-file.')
 }
 
 /** Whether the store itself says that its files are not what it wrote. */
@@ -101,6 +131,12 @@ export function isDamage(error: unknown): boolean {
   // One of its files names another that is not there.
   const isMissing = code === 'LEVEL_IO_ERROR' && /No such file/.test(error.message)
   return code === 'LEVEL_CORRUPTION' || isMissing || isDamage(error.cause)
+}
+
+/** LevelDB's own words name the file. */
+export function firstCause(error: unknown): string {
+  if (!(error instanceof Error)) return String(error)
+  return error.cause === undefined ? error.message : firstCause(error.cause)
 }
 
 /** From now on no start opens it. At once: the process may end with the read that found the damage. */

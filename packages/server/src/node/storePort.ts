@@ -1,8 +1,10 @@
-import type { KeyRange } from '@kvorum/model'
+import { equalBytes, type KeyRange, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import type { StorePort } from '@kvorum/node'
-import type { LevelEngine } from '@kvorum/storage'
+import { META_ROW } from '@kvorum/placement'
+import type { StateEngine, ViewId } from '@kvorum/storage'
 import type { DiskRoom } from './diskRoom.js'
-import { isDamage } from './stateStore.js'
+import type { MetaChecksum } from './metaChecksum.js'
+import { firstCause, isDamage } from './stateStore.js'
 import type { StoreReserve } from './storeReserve.js'
 
 const EVERYTHING: KeyRange = { start: Buffer.of(), end: Buffer.alloc(16, 0xff) }
@@ -16,17 +18,29 @@ export interface StoreState {
   readonly damaged: (problem: string) => void
   readonly closing: () => void
   readonly reserve: StoreReserve
+  readonly metaChecksum: MetaChecksum
 }
 
 /** The state store as a node's port. */
 export function storePort(
-  engine: LevelEngine,
+  engine: StateEngine,
   room: DiskRoom,
-  { unproven, damaged, closing, reserve }: StoreState,
+  { unproven, damaged, closing, reserve, metaChecksum }: StoreState,
 ): StorePort {
   const tell = (error: unknown): never => {
     if (isDamage(error)) damaged(firstCause(error))
     throw error
+  }
+  /** For a snapshot, which would pass damage on to another member or into a backup. */
+  const fetchMeta = async (need: StoreNeed, view: ViewId): Promise<StoreAnswer> => {
+    const answer = engine.fetch(need, view)
+    // Whoever asked may give up, and close the view.
+    const verified = metaChecksum
+      .verify(rows => engine.fetch(rows, view))
+      .catch((error: unknown) => {
+        if (isDamage(error)) throw error
+      })
+    return (await Promise.all([answer, verified]))[0]
   }
   let start = unproven
   let bytes = 0
@@ -39,10 +53,14 @@ export function storePort(
         await engine.begin(start).catch(tell)
         start = null
       }
-      await engine.batch(writes, { sync }).catch(tell)
+      await engine.batch(metaChecksum.covering(writes), { sync }).catch(tell)
       await reserve.follow(size)
     },
-    fetch: (need, view) => engine.fetch(need, view ?? undefined).catch(tell),
+    fetch: (need, view) =>
+      (view !== null && asksForMeta(need)
+        ? fetchMeta(need, view)
+        : engine.fetch(need, view ?? undefined)
+      ).catch(tell),
     fetchNow: need => {
       try {
         return engine.fetchNow(need)
@@ -71,8 +89,4 @@ export function storePort(
   }
 }
 
-/** LevelDB's own words name the file. */
-const firstCause = (error: unknown): string => {
-  if (!(error instanceof Error)) return String(error)
-  return error.cause === undefined ? error.message : firstCause(error.cause)
-}
+const asksForMeta = ({ gets }: StoreNeed): boolean => gets.length === 1 && equalBytes(gets[0]!, META_ROW)

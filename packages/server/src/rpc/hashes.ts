@@ -1,4 +1,4 @@
-import { ok, type KvNode, type Result, type Revision } from '@kvorum/model'
+import { LIMITS, ok, type KvNode, type Result, type Revision } from '@kvorum/model'
 import { responseHeader, type Edge } from '../edge/edge.js'
 import type { HeldHash } from '../snapshot/snapshots.js'
 import { forward } from './forward.js'
@@ -12,7 +12,7 @@ const HASH_KV = 'etcdserverpb.Maintenance/HashKV'
  * asks those who lead the shards that it does not have.
  */
 export const hashKv: Unary<typeof HASH_KV> = async (edge, message, call) => {
-  if (hasAllShards(edge.node)) return forward(HASH_KV)(edge, message, call)
+  if (hasAllShards(edge.node)) return forward(HASH_KV)(patient(edge), message, call)
   const hashed = await hashElsewhere(edge, Math.max(0, Number(message.revision)), call)
   if (!hashed.ok) return hashed
   const { hash: value, revision, compactRevision } = hashed.value
@@ -26,10 +26,16 @@ export const hashKv: Unary<typeof HASH_KV> = async (edge, message, call) => {
 }
 
 export const hash: Unary<typeof HASH> = async (edge, message, call) => {
-  if (hasAllShards(edge.node)) return forward(HASH)(edge, message, call)
+  if (hasAllShards(edge.node)) return forward(HASH)(patient(edge), message, call)
   const hashed = await hashElsewhere(edge, 0, call)
   return hashed.ok ? ok({ header: headerOf(edge, hashed.value), hash: hashed.value.hash }) : hashed
 }
+
+/** A hash reads all data, which may take far longer than other requests are given. */
+const patient = (edge: Edge): Edge => ({
+  ...edge,
+  limits: { ...edge.limits, requestTimeoutMs: LIMITS.hashMsMax },
+})
 
 const hashElsewhere = (edge: Edge, revision: Revision, call: Call): Promise<Result<HeldHash>> =>
   edge.snapshots.hash(revision, call.signal)

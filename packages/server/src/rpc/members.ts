@@ -1,10 +1,9 @@
-import { randomBytes } from 'node:crypto'
-import { decodeReply, nodeId, ok, refuse, type NodeId, type Result } from '@kvorum/model'
+import { decodeReply, nodeId, ok, refuse } from '@kvorum/model'
 import { encodeMetaCommand, LEARNERS_MAX, type MemberCommand } from '@kvorum/placement'
 import { toMember } from '@kvorum/protocol'
-import { parseAdvertisedUrl } from '../config/urls.js'
 import type { Edge } from '../edge/edge.js'
 import { requestOptions } from '../edge/requestOptions.js'
+import { freshId, peerUrlsOf } from '../node/newMember.js'
 import { clusterHeader } from './cluster.js'
 import type { Call, Unary } from './handler.js'
 
@@ -83,21 +82,4 @@ async function change(
   const reply = decodeReply(result.value.body)
   const members = reply.kind === 'members' ? reply.members : edge.node.members()
   return ok({ header: clusterHeader(edge), members: members.map(toMember) })
-}
-
-/** Random, so that it is nobody's and never was. */
-function freshId(): NodeId {
-  const id = randomBytes(8).readBigUInt64BE(0)
-  return nodeId(id === 0n ? 1n : id)
-}
-
-/** At least one, each one that others could dial; sorted, each once. */
-function peerUrlsOf(given: readonly string[]): Result<readonly string[]> {
-  const urls = new Set<string>()
-  for (const text of given) {
-    const url = parseAdvertisedUrl(text)
-    if (!url.ok || url.value.endpoint.port === 0) return refuse('memberUrlsInvalid')
-    urls.add(url.value.href)
-  }
-  return urls.size === 0 ? refuse('memberUrlsInvalid') : ok([...urls].sort())
 }

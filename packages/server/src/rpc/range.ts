@@ -5,7 +5,7 @@ import { askNode } from './forward.js'
 import { gatherRange, isLargeReply, pagesOfWhole } from './gatherRange.js'
 import type { Call, RequestOf, ResponseOf, Unary } from './handler.js'
 import type { LargeRange } from './largeRange.js'
-import { afterPage, fitting, isLast, type PageRead } from './rangePages.js'
+import { afterPage, fitting, isLast, pagesOf, type PageRead } from './rangePages.js'
 import { readSessionTag } from './session.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
@@ -33,9 +33,9 @@ async function readFrom(edge: Edge, message: Request, call: Call): Promise<Resul
   const found = reply.kind === 'op' && reply.op.kind === 'range' ? reply.op : null
   if (found === null || request.kind !== 'read' || request.op.kind !== 'range')
     return ok(toResponse(responseHeader(edge, header), reply) as Response)
-  const { op, serializable, pageBytes } = request
+  const { op, pageBytes } = request
   if (pageBytes !== undefined && isPage(found))
-    return readRest(edge, { op, serializable, pageBytes, before: 0 }, header, found, call)
+    return readRest(edge, pagesOf({ ...request, op }, pageBytes), header, found, call)
   return ok(isLargeReply(found) ? await pagesOfWhole(edge, header, found) : small(edge, header, found))
 }
 

@@ -19,15 +19,32 @@ import { requestOptions } from '../edge/requestOptions.js'
 import type { Adjust } from './forward.js'
 import type { Call } from './handler.js'
 
+/** What reading needs of an edge. */
+export type Reading = Pick<Edge, 'node' | 'limits' | 'pages'>
+
 /** A range in key order and without filters, read page by page at one revision. */
 export interface PageRead {
   readonly op: RangeOp
   /** False for the first page alone: what follows is read from the state that the first has seen, which is here. */
   readonly serializable: boolean
+  /** As a request has it; for all pages. */
+  readonly maxAgeMs?: number
   readonly pageBytes: number
   /** Pairs of the pages before. */
   readonly before: number
 }
+
+/** From the first page on. */
+export const pagesOf = (
+  { op, serializable, maxAgeMs }: Pick<PageRead, 'op' | 'serializable' | 'maxAgeMs'>,
+  pageBytes: number,
+): PageRead => ({
+  op,
+  serializable,
+  pageBytes,
+  before: 0,
+  ...(maxAgeMs === undefined ? {} : { maxAgeMs }),
+})
 
 export interface RangePage {
   readonly header: ReplyHeader
@@ -54,12 +71,12 @@ export const isPlain = ({ order, target, countOnly, ...op }: RangeOp): boolean =
   op.maxCreate === 0
 
 export async function readRangePage(
-  edge: Edge,
+  edge: Reading,
   read: PageRead,
   call: Pick<Call, 'signal'>,
 ): Promise<Result<RangePage>> {
-  const { op, serializable, pageBytes } = read
-  const plain = { kind: 'read', op, serializable } as const
+  const { op, pageBytes } = read
+  const plain = plainRead(read)
   const answer = await ask(edge, op.countOnly ? plain : { ...plain, pageBytes }, call)
   if (!answer.ok) return answer
   const { header, range } = answer.value
@@ -68,7 +85,7 @@ export async function readRangePage(
 
 /** What is to be done when `range` has been answered to `read`. */
 export async function afterPage(
-  edge: Edge,
+  edge: Reading,
   read: PageRead,
   header: ReplyHeader,
   range: RangeReply,
@@ -90,7 +107,7 @@ export async function afterPage(
     return ok({ header, kvs, next: { ...read, op: rest, serializable: true, before } })
   const uncounted = await ask(
     edge,
-    { kind: 'read', op: { ...rest, countOnly: true }, serializable: true },
+    plainRead({ ...read, op: { ...rest, countOnly: true }, serializable: true }),
     call,
   )
   if (!uncounted.ok) return uncounted
@@ -98,9 +115,18 @@ export async function afterPage(
   return ok({ header, kvs, next: { more: count > 0, count: before + count } })
 }
 
+const plainRead = ({ op, serializable, maxAgeMs }: PageRead): ReadRequest => ({
+  kind: 'read',
+  op,
+  serializable,
+  ...(maxAgeMs === undefined ? {} : { maxAgeMs }),
+})
+
+type ReadRequest = Extract<ClientRequest, { kind: 'read' }>
+
 async function ask(
-  edge: Edge,
-  request: Extract<ClientRequest, { kind: 'read' }>,
+  edge: Reading,
+  request: ReadRequest,
   call: Pick<Call, 'signal'>,
 ): Promise<Result<{ readonly header: ReplyHeader; readonly range: RangeReply }>> {
   const begin = (): Promise<ClientResult> => edge.node.request(request, requestOptions(edge, call))

@@ -4,7 +4,7 @@ import { responseHeader, type Edge } from '../edge/edge.js'
 import { failure } from '../edge/unary.js'
 import { checkRequest } from './check.js'
 import type { RequestOf, ResponseOf, Streaming } from './handler.js'
-import { isLast, readRangePage, type PageRead } from './rangePages.js'
+import { isLast, readRangePage, pagesOf } from './rangePages.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
 const RANGE_STREAM = 'etcdserverpb.KV/RangeStream'
@@ -52,9 +52,8 @@ async function pages(edge: Edge, request: Request, signal: AbortSignal, tell: Te
   if (refusal !== null) return refusal
   const { request: asked } = prepared.value
   if (asked.kind !== 'read' || asked.op.kind !== 'range') return refuse('internal')
-  const { op, serializable } = asked
-  const pageBytes = LIMITS.streamPageBytes
-  for (let read: PageRead = { op, serializable, pageBytes, before: 0 }; ;) {
+  const { op } = asked
+  for (let read = pagesOf({ ...asked, op }, LIMITS.streamPageBytes); ;) {
     const page = await readRangePage(edge, read, { signal })
     if (!page.ok) return page
     const { header, next } = page.value

@@ -27,13 +27,23 @@ import { lock, unlock } from './lock.js'
 import { defragment, status } from './maintenance.js'
 import { observe } from './observe.js'
 import { openSession } from './openSession.js'
+import { fetchFile, revisionAt } from './past.js'
 import { pipe } from './pipe/pipe.js'
 import { snapshot } from './snapshot.js'
 import { range } from './range.js'
+import { clusterEvents, clusterReport } from './report.js'
 import { rangeStream } from './rangeStream.js'
 import { reflection } from './reflection.js'
 import { memberAdd, memberPromote, memberRemove, memberUpdate, moveLeader } from './members.js'
-import { shardDrain, shardList, shardMove, shardPlan, shardSplit, shardTransfer } from './shards.js'
+import {
+  shardDrain,
+  shardList,
+  shardMerge,
+  shardMove,
+  shardPlan,
+  shardSplit,
+  shardTransfer,
+} from './shards.js'
 import { hash, hashKv } from './hashes.js'
 import { watch } from './watch.js'
 
@@ -132,12 +142,17 @@ const HANDLERS: { readonly [Name in RpcName]: Handler<Name> } = {
   'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': { kind: 'stream', open: reflection },
   'grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': { kind: 'stream', open: reflection },
   'kvorum.v1.Admin/Groups': { kind: 'unary', handle: groups },
+  'kvorum.v1.Past/RevisionAt': { kind: 'unary', handle: revisionAt },
+  'kvorum.v1.Past/Fetch': { kind: 'stream', open: fetchFile },
   'kvorum.v1.Pipe/Open': { kind: 'stream', open: pipe },
   'kvorum.v1.Sessions/Open': { kind: 'unary', handle: openSession },
   'kvorum.v1.Shard/List': { kind: 'unary', handle: shardList },
   'kvorum.v1.Shard/Split': { kind: 'unary', handle: shardSplit },
+  'kvorum.v1.Shard/Merge': { kind: 'unary', handle: shardMerge },
   'kvorum.v1.Shard/Move': { kind: 'unary', handle: shardMove },
   'kvorum.v1.Shard/Transfer': { kind: 'unary', handle: shardTransfer },
+  'kvorum.v1.Report/Cluster': { kind: 'unary', handle: clusterReport },
+  'kvorum.v1.Report/Events': { kind: 'unary', handle: clusterEvents },
   'kvorum.v1.Shard/Plan': { kind: 'unary', handle: shardPlan },
   'kvorum.v1.Shard/Drain': { kind: 'unary', handle: shardDrain },
 }

@@ -1,6 +1,6 @@
 import { decodeReply, groupId, LIMITS, nodeId, ok, refuse, type NodeId, type Result } from '@kvorum/model'
 import type { GroupId, ShardsView, ShardView } from '@kvorum/model'
-import { encodeMetaCommand, replicasAfter, type MetaCommand } from '@kvorum/placement'
+import { encodeMetaCommand, replicasAfter, whyApart, type MetaCommand } from '@kvorum/placement'
 import { toShardDescription, toShardNode, toShardStep } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { requestOptions } from '../edge/requestOptions.js'
@@ -39,6 +39,22 @@ export const shardSplit: Unary<'kvorum.v1.Shard/Split'> = async (edge, request, 
   if (!begun.ok) return begun
   const reply = decodeReply(begun.value.body)
   return ok({ header: clusterHeader(edge), right: reply.kind === 'splitBegun' ? reply.right : 0 })
+}
+
+export const shardMerge: Unary<'kvorum.v1.Shard/Merge'> = async (edge, request, call) => {
+  const view = await shardsOf(edge, call, true)
+  if (!view.ok) return view
+  const [one, other] = [shardNamed(view.value, request.shard), shardNamed(view.value, request.other)]
+  if (!one.ok) return one
+  if (!other.ok) return other
+  // The meta group would refuse it as well, but asking raises the level of the cluster, which closes the way back.
+  const detail = whyApart(view.value.shards, one.value, other.value, ({ replicas }) => replicas)
+  if (detail !== null) return refuse('mergeRefused', { detail })
+  const begun = await command(edge, call, {
+    kind: 'mergeShards',
+    groups: [one.value.group, other.value.group],
+  })
+  return begun.ok ? ok({ header: clusterHeader(edge) }) : begun
 }
 
 export const shardMove: Unary<'kvorum.v1.Shard/Move'> = async (edge, request, call) => {

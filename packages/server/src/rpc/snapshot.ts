@@ -3,12 +3,11 @@ import type { Edge } from '../edge/edge.js'
 import { responseHeader } from '../edge/edge.js'
 import { failure } from '../edge/unary.js'
 import type { ResponseOf, StreamOut, Streaming } from './handler.js'
+import { steadySender } from './steadySender.js'
 
 const NAME = 'etcdserverpb.Maintenance/Snapshot'
 /** As etcd sends them; clients do not care, but the last one is the hash alone. */
 const BLOB_BYTES = 32 * 1024
-/** Blobs that the transport has not taken: the file is not read faster than the client takes it. */
-const BLOBS_AHEAD = 4
 
 type Out = StreamOut<ResponseOf<typeof NAME>>
 
@@ -25,16 +24,17 @@ export const snapshot: Streaming<typeof NAME> = (edge, out) => {
 }
 
 async function makeAndSend(edge: Edge, out: Out, signal: AbortSignal): Promise<void> {
-  const made = await edge.snapshots.make(signal)
+  // Files that are kept for interrupted backups make room for it.
+  const made = await edge.transfers.begin(0, signal)
   if (!made.ok) {
     out.end(made.error)
     return
   }
-  const file = made.value
+  const { file } = made.value
   try {
     const { header: at, clusterVersion: version } = edge.node.status()
     const header = responseHeader(edge, at)
-    const send = sender(out, signal)
+    const send = steadySender(out, signal)
     const hash = createHash('sha256')
     for (let offset = 0; offset < file.bytes;) {
       const blob = await file.read(offset, Math.min(BLOB_BYTES, file.bytes - offset))
@@ -48,28 +48,5 @@ async function makeAndSend(edge: Edge, out: Out, signal: AbortSignal): Promise<v
     out.end()
   } finally {
     await file.close()
-  }
-}
-
-/** Sends, and waits where too much is under way. Returns at once when the client has gone. */
-function sender(out: Out, signal: AbortSignal): (message: ResponseOf<typeof NAME>) => Promise<void> {
-  let ahead = 0
-  let wake: (() => void) | null = null
-  const goOn = (): void => {
-    wake?.()
-    wake = null
-  }
-  signal.addEventListener('abort', goOn, { once: true })
-  return async message => {
-    while (ahead >= BLOBS_AHEAD && !signal.aborted) {
-      await new Promise<void>(resolve => {
-        wake = resolve
-      })
-    }
-    ahead++
-    out.send(message, () => {
-      ahead--
-      goOn()
-    })
   }
 }

@@ -3,7 +3,7 @@ import { restoredAlarms, type Alarms } from '@kvorum/placement'
 import { codec, toAlarm, toAlarmKind } from '@kvorum/protocol'
 import { BboltError } from '@kvorum/storage'
 import type { BucketEntry } from './authBuckets.js'
-import { entriesOf, type SourceFile } from './sourceFile.js'
+import { entriesOf, type Buckets } from './sourceFile.js'
 
 /** Alarms in etcd's bucket: the key is the message, and there is no value. */
 const ALARM = codec('etcdserverpb.AlarmMember')
@@ -14,7 +14,7 @@ export const alarmEntries = ({ active }: Alarms): BucketEntry[] =>
     .sort(([a], [b]) => Buffer.compare(a, b))
 
 /** They name members of the cluster that the file is from, and hold all the same, as in etcd. */
-export async function readAlarms(source: SourceFile): Promise<Alarms> {
+export async function readAlarms(source: Buckets): Promise<Alarms> {
   const active: MemberAlarm[] = []
   for await (const page of entriesOf(source, 'alarm')) {
     for (const { key } of page) {

@@ -10,7 +10,7 @@ import {
 import { codec, type pb } from '@kvorum/protocol'
 import { BboltError } from '@kvorum/storage'
 import { encodeCount } from './etcdBuckets.js'
-import { bucketOf, type SourceFile } from './sourceFile.js'
+import { bucketOf, type Buckets } from './sourceFile.js'
 
 /**
  * Users and roles in etcd's buckets. Hashes of passwords go both ways as they are: etcd's are bcrypt's and are
@@ -51,7 +51,7 @@ export const roleEntries = ({ roles }: AuthState): BucketEntry[] =>
   })
 
 /** Tokens are not in the file: everybody logs in again. */
-export async function readAuth(source: SourceFile): Promise<AuthState> {
+export async function readAuth(source: Buckets): Promise<AuthState> {
   const auth = await bucketOf(source, 'auth')
   const stored = auth.get('authRevision')
   const revision = stored?.length === 8 ? Math.max(1, Number(stored.readBigUInt64BE())) : 1

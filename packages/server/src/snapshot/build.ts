@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import {
   ALL_KEYS,
+  isAllKeys,
   assert,
   type HeldState,
   type KeyValue,
@@ -24,6 +25,8 @@ import { alarmEntries } from './alarmBucket.js'
 import { authEntries, type BucketEntry, roleEntries, userEntries } from './authBuckets.js'
 import {
   BUCKETS,
+  CHANGE_BUCKETS,
+  CHANGES,
   type BucketName,
   encodeCount,
   encodeRevisionKey,
@@ -31,14 +34,46 @@ import {
   META_KEYS,
   type RevisionKey,
 } from './etcdBuckets.js'
+import { RECOVERY_KEY, type RecoveryRecord } from './recoveryRecord.js'
 import { SnapshotFile } from './snapshotFile.js'
 import { changesOf, loadEach, openShards, runOn, type OpenShard, type ShardReader } from './shardSources.js'
 import { VersionOrder } from './versionOrder.js'
+
+/** What a file can restore: any revision from the oldest to the newest. */
+export interface BuiltSnapshot {
+  readonly file: SnapshotFile
+  readonly oldest: Revision
+  readonly revision: Revision
+  /** It has everything, and not only changes. */
+  readonly whole: boolean
+}
+
+export interface BuildPlan {
+  /** What lies there for a moment is not to be read by others. */
+  readonly encrypted?: boolean
+  /** Of the keys, only what was changed after this revision; 0: everything. */
+  readonly since?: Revision
+  /** Of a file that is made from what is left of a cluster. */
+  readonly recovery?: RecoveryRecord
+}
+
+/** The changes since then are not all there any more. */
+export class CompactedError extends Error {
+  override readonly name = 'CompactedError'
+  readonly compactRevision: Revision
+
+  constructor(compactRevision: Revision) {
+    super(`compacted up to revision ${compactRevision}`)
+    this.compactRevision = compactRevision
+  }
+}
 
 /**
  * Makes a file in etcd's format of all that a node knows at one moment:
  *
  *     held state --> buckets in the order of their names --> pages --> a nameless file in `directory`
+ *
+ * Changes since a revision stand in a bucket `changes` instead of `key`, so that nobody takes them for all there is.
  *
  * Rows come in pages and leave in pages; nothing grows with the number of keys but the list of leases, which
  * the node holds in memory anyway, and the files.
@@ -47,21 +82,45 @@ export async function buildSnapshot(
   held: HeldState,
   directory: string,
   signal: AbortSignal,
-): Promise<SnapshotFile> {
+  plan: BuildPlan = {},
+): Promise<BuiltSnapshot> {
   const run = runOn(need => held.fetch(need), signal)
   const meta = await run(loadMeta())
   const shards = await openShards(held, meta, run, signal)
-  const source: Source = { meta, ...asOne(shards, held), directory }
-  const file = await SnapshotFile.create(join(directory, 'database'))
+  return buildFromShards(
+    { meta, shards, revision: held.revision, areApart: held.shards !== undefined },
+    directory,
+    plan,
+  )
+}
+
+interface OpenState extends Pick<HeldState, 'revision'> {
+  readonly meta: MetaState
+  /** In the order of their keys. */
+  readonly shards: readonly OpenShard[]
+  /** Their rows are not all in one store. */
+  readonly areApart: boolean
+}
+
+export async function buildFromShards(
+  state: OpenState,
+  directory: string,
+  { encrypted = false, since = 0, recovery }: BuildPlan,
+): Promise<BuiltSnapshot> {
+  const source: Source = { meta: state.meta, ...asOne(state), directory, encrypted, since, recovery }
+  const { compactRevision } = source.machine
+  if (since > 0 && since < compactRevision) throw new CompactedError(compactRevision)
+  const file = await SnapshotFile.create(join(directory, 'database'), encrypted)
   try {
-    for (const name of BUCKETS) {
+    for (const name of since > 0 ? CHANGE_BUCKETS : BUCKETS) {
       openBucket(file.writer, Buffer.from(name))
       await (FILLED[name] ?? leaveEmpty)(file, source)
       closeBucket(file.writer)
       await file.drain()
     }
     await file.finish()
-    return file
+    const whole = since === 0
+    return { file, oldest: whole ? compactRevision : since, revision: source.revision, whole }
   } catch (error) {
     await file.close()
     throw error
@@ -73,13 +132,11 @@ export async function buildSnapshot(
  * they are read as one; otherwise each by itself. What was written above the revision at which they are held is left out,
  * since not every shard need have all of it.
  */
-function asOne(
-  shards: readonly OpenShard[],
-  { revision, shards: apart }: HeldState,
-): Pick<Source, 'machine' | 'revision' | 'shards'> {
+function asOne({ shards, revision, areApart }: OpenState): Pick<Source, 'machine' | 'revision' | 'shards'> {
   const [first] = shards
   assert(first !== undefined, () => 'the held state has a shard')
-  if (shards.length === 1 && apart === undefined)
+  // The only shard on the map may have been split a moment ago.
+  if (shards.length === 1 && !areApart && (revision === null || isAllKeys(first.machine.range)))
     return { machine: first.machine, revision: revision ?? first.machine.revision, shards }
   assert(revision !== null, () => 'several shards are held at one revision')
   const machines = shards.map(({ machine }) => machine)
@@ -89,7 +146,7 @@ function asOne(
     compactRevision: Math.max(...machines.map(({ compactRevision }) => compactRevision)),
     leases: new Map(machines.flatMap(({ leases }) => [...leases])),
   }
-  return { machine, revision, shards: apart === undefined ? [{ machine, run: first.run }] : shards }
+  return { machine, revision, shards: areApart ? shards : [{ machine, run: first.run }] }
 }
 
 interface Source {
@@ -100,6 +157,11 @@ interface Source {
   /** Up to here, inclusive. */
   readonly revision: Revision
   readonly directory: string
+  /** What lies there for a moment cannot be read by others. */
+  readonly encrypted: boolean
+  /** Changes up to here, inclusive, are left out. */
+  readonly since: Revision
+  readonly recovery: RecoveryRecord | undefined
 }
 
 const FIRST_STORAGE_VERSION = '3.6.0'
@@ -108,14 +170,17 @@ type Fill = (file: SnapshotFile, source: Source) => Promise<void> | void
 
 const leaveEmpty: Fill = () => undefined
 
-const FILLED: Partial<Readonly<Record<BucketName, Fill>>> = {
+const FILLED: Partial<Readonly<Record<BucketName | typeof CHANGES, Fill>>> = {
   alarm: (file, { meta }) => addAll(file, alarmEntries(meta.alarms)),
   auth: (file, { meta }) => addAll(file, authEntries(meta.auth)),
   authRoles: (file, { meta }) => addAll(file, roleEntries(meta.auth)),
   authUsers: (file, { meta }) => addAll(file, userEntries(meta.auth)),
-  cluster: ({ writer }, { meta }) => {
+  [CHANGES]: fillChanges,
+  cluster: ({ writer }, { meta, recovery }) => {
     const version = toldVersion(meta)
     if (version !== '') addEntry(writer, Buffer.from('clusterVersion'), Buffer.from(version))
+    if (recovery !== undefined)
+      addEntry(writer, Buffer.from(RECOVERY_KEY), Buffer.from(JSON.stringify(recovery, null, 2)))
   },
   key: fillKeys,
   lease: fillLeases,
@@ -155,14 +220,29 @@ const encodeKeyValue = ({ key, create, mod, version, value, lease }: KeyValue): 
 const VERSIONS_MAX = 64
 
 async function fillKeys(file: SnapshotFile, source: Source): Promise<void> {
-  const { revision } = source
-  const { compactRevision } = source.machine
-  const readers = source.shards.map(({ machine, run }) => ({
+  const readers = readersOf(source)
+  await addChanges(file, source, readers, await fillOldVersions(file, source, readers))
+}
+
+function fillChanges(file: SnapshotFile, source: Source): Promise<void> {
+  return addChanges(file, source, readersOf(source), source.since)
+}
+
+function readersOf({ shards, revision, machine: { compactRevision } }: Source): readonly ShardReader[] {
+  return shards.map(({ machine, run }) => ({
     reader: createReader({ ...machine, compactRevision }, overlaySnapshot(createOverlay()), revision),
     run,
   }))
-  let last = await fillOldVersions(file, source, readers)
-  for await (const page of changesOf(readers)) {
+}
+
+/** `last`: the newest revision that is there already. */
+async function addChanges(
+  file: SnapshotFile,
+  { revision, since, machine: { compactRevision } }: Source,
+  readers: readonly ShardReader[],
+  last: Revision,
+): Promise<void> {
+  for await (const page of changesOf(readers, since)) {
     for (const { sub, kind, kv, ...at } of page) {
       const tombstone = kind === 'delete'
       const value = tombstone ? KEY_VALUE.encode({ key: kv.key }) : encodeKeyValue(kv)
@@ -187,7 +267,7 @@ async function fillOldVersions(
   readers: readonly ShardReader[],
 ): Promise<number> {
   if (source.machine.compactRevision === 0) return 0
-  const order = await VersionOrder.create(join(source.directory, 'order'))
+  const order = await VersionOrder.create(join(source.directory, 'order'), source.encrypted)
   let last: RevisionKey = { revision: 0, sub: 0, tombstone: false }
   try {
     for (const { reader, run } of readers) {

@@ -28,6 +28,10 @@ export const BUCKETS = [
 ] as const
 export type BucketName = (typeof BUCKETS)[number]
 
+/** In the place of `key` where a file has only the changes since another one. */
+export const CHANGES = 'changes'
+export const CHANGE_BUCKETS = BUCKETS.map(name => (name === 'key' ? CHANGES : name)).toSorted()
+
 export const META_KEYS = {
   consistentIndex: 'consistent_index',
   finishedCompaction: 'finishedCompactRev',

@@ -23,8 +23,8 @@ const KEY_VALUE = codec('mvccpb.KeyValue')
 const BUCKET = 'key'
 
 /** `revision`: the newest one in the hash; 0 is the newest of the file. Throws SnapshotError. */
-export async function snapshotHashKv(path: string, revision: Revision): Promise<FileHash> {
-  const source = await openSource(path)
+export async function snapshotHashKv(path: string, revision: Revision, keyFile = ''): Promise<FileHash> {
+  const source = await openSource(path, keyFile)
   try {
     const compactRevision = await compactedIn(source)
     const { newest, kept } = await survey(source, compactRevision, revision > 0 ? revision : Infinity)

@@ -7,13 +7,18 @@ import { readAlarms } from './alarmBucket.js'
 import { readAuth } from './authBuckets.js'
 import type { RestoreRequest } from './restore.js'
 import type { RestoreKeys } from './restoreRows.js'
-import { checkHash, openSource, type SourceFile } from './sourceFile.js'
+import { openBackup, type BackupMoment } from './backupOrigin.js'
+import { CHANGES } from './etcdBuckets.js'
+import { recoveryIn } from './recoveryRecord.js'
+import { checkHash, mastersIn, openSource, SnapshotError, type Buckets } from './sourceFile.js'
 
 export type { ReplayedLog }
 
 /** What a new cluster is made of: a database, and what came after it. */
-export interface Origin extends Pick<RestoreKeys, 'bumpRevision' | 'afterwards'> {
-  readonly source: SourceFile
+export interface Origin extends Pick<RestoreKeys, 'bumpRevision' | 'afterwards' | 'lostLeaseTtl'> {
+  readonly source: Buckets
+  /** What may be missing, if `kvorum recover` made it. */
+  readonly recovery?: Uint8Array
   /** Users and alarms: first of the database, and as it goes on, of what came after it. */
   readonly known: () => Pick<MetaState, 'auth' | 'alarms'>
   /** Null: there was no log. */
@@ -28,26 +33,55 @@ export const FIRST = { index: 1, term: 1 }
 
 /** Throws SnapshotError. */
 export const openOrigin = (request: RestoreRequest): Promise<Origin> =>
-  statSync(request.file, { throwIfNoEntry: false })?.isDirectory() === true
-    ? openDirectory(request)
-    : openFile(request)
+  request.backup !== undefined
+    ? openMoment(request, request.backup)
+    : statSync(request.file, { throwIfNoEntry: false })?.isDirectory() === true
+      ? openDirectory(request)
+      : openFile(request)
 
-async function openFile({ file, skipHashCheck, bumpRevision }: RestoreRequest): Promise<Origin> {
-  const source = await openSource(file)
+/** Leases that had ended by the time of the last file: their clients have this long to renew them. */
+const LOST_LEASE_SECONDS = 3600
+/** Clients may have seen revisions that only the lost members had. */
+const RECOVERY_BUMP = 1_000_000_000
+
+async function openMoment(
+  { config: { encryptionKeyFile }, bumpRevision }: RestoreRequest,
+  moment: BackupMoment,
+): Promise<Origin> {
+  const source = await openBackup(moment, await mastersIn(encryptionKeyFile))
+  return orClose(source.close, async () =>
+    alone({ source, bumpRevision, lostLeaseTtl: LOST_LEASE_SECONDS, close: source.close }),
+  )
+}
+
+async function openFile({ file, skipHashCheck, bumpRevision, config }: RestoreRequest): Promise<Origin> {
+  const source = await openSource(file, config.encryptionKeyFile)
   const close = (): Promise<void> => source.handle.close()
   return orClose(close, async () => {
     if (!skipHashCheck) await checkHash(source)
-    const known = await knownOf(source)
-    return {
-      source,
-      bumpRevision,
-      afterwards: null,
-      known: () => known,
-      replayed: () => null,
-      check: () => undefined,
-      close,
-    }
+    if (source.buckets.some(({ name }) => name.toString() === CHANGES))
+      throw new SnapshotError(
+        `${file} has only the changes since another file of a backup. Restore them together, with "kvorum backup restore".`,
+      )
+    const recovery = await recoveryIn(source)
+    if (recovery === null) return alone({ source, bumpRevision, close })
+    const bump = bumpRevision > 0 ? bumpRevision : RECOVERY_BUMP
+    return alone({ source, recovery, bumpRevision: bump, lostLeaseTtl: LOST_LEASE_SECONDS, close })
   })
+}
+
+/** Nothing came after it. */
+async function alone(
+  origin: Pick<Origin, 'source' | 'recovery' | 'bumpRevision' | 'lostLeaseTtl' | 'close'>,
+): Promise<Origin> {
+  const known = await knownOf(origin.source)
+  return {
+    ...origin,
+    afterwards: null,
+    known: () => known,
+    replayed: () => null,
+    check: () => undefined,
+  }
 }
 
 async function openDirectory(request: RestoreRequest): Promise<Origin> {
@@ -75,7 +109,7 @@ async function openDirectory(request: RestoreRequest): Promise<Origin> {
   })
 }
 
-const knownOf = async (source: SourceFile): Promise<Pick<MetaState, 'auth' | 'alarms'>> => ({
+const knownOf = async (source: Buckets): Promise<Pick<MetaState, 'auth' | 'alarms'>> => ({
   auth: await readAuth(source),
   alarms: await readAlarms(source),
 })

@@ -11,11 +11,21 @@ import {
   type StoreWrite,
   type Term,
 } from '@kvorum/model'
+import { BackupError } from '@kvorum/backup'
 import type { Machine } from '@kvorum/machine'
 import { votersOf } from '@kvorum/node'
 import { createMetaState, EMPTY_AUTH, metaWrites, type MetaState } from '@kvorum/placement'
 import { encodeConfig } from '@kvorum/raft'
-import { BboltError, createStore, FileDisk, LevelEngine, syncDirectory } from '@kvorum/storage'
+import {
+  BboltError,
+  createStore,
+  FileDisk,
+  type DiskCipher,
+  EncryptedEngine,
+  type Engine,
+  LevelEngine,
+  syncDirectory,
+} from '@kvorum/storage'
 import type { ServerConfig } from '../config/config.js'
 import { prepareDataDirectory } from '../dataDirectory.js'
 import { agreeOnSelf } from '../founding/ownEntry.js'
@@ -25,9 +35,14 @@ import { findData, RESTORING, STORE } from '../foundData.js'
 import { SILENT } from '../logging.js'
 import { bootstrapOf } from '../node/bootstrap.js'
 import { nodeSetup, type NodeSetup } from '../wiring.js'
+import { openDataKeys } from '../encryption/dataKeys.js'
+import { ENCRYPTED_LEVEL } from '../encryption/encryptLog.js'
 import { logOfDatabase } from '../takeover/etcdDirectory.js'
 import { guardOf } from './alarmBucket.js'
+import type { BackupMoment } from './backupOrigin.js'
 import { FIRST, openOrigin, type Origin, type ReplayedLog } from './origin.js'
+import { rememberSplits } from './pendingSplits.js'
+import { keepRecovery } from './recoveryRecord.js'
 import { restoreRows } from './restoreRows.js'
 import { SnapshotError } from './sourceFile.js'
 
@@ -40,8 +55,13 @@ import { SnapshotError } from './sourceFile.js'
  * A server does not start on a directory in which something is being restored.
  */
 export interface RestoreRequest {
+  /** For people, where there is a `backup`. */
   readonly file: string
+  /** A backup of many files; absent: `file` is all there is. */
+  readonly backup?: BackupMoment
   readonly config: ServerConfig
+  /** Where the new cluster cuts its shard when it has started. */
+  readonly splitKeys?: readonly string[]
   readonly skipHashCheck: boolean
   readonly bumpRevision: number
   /** Where the log of an etcd is that had it elsewhere; absent: in its data directory. */
@@ -75,6 +95,7 @@ export async function restoreSnapshot(given: RestoreRequest): Promise<Restored> 
       await origin.close()
     }
   } catch (error) {
+    if (error instanceof BackupError) throw new SnapshotError(error.message)
     if (error instanceof BboltError || error instanceof MalformedError)
       throw new SnapshotError(`${request.file} is damaged: ${error.message}.`)
     if ((error as NodeJS.ErrnoException).code === 'ENOSPC')
@@ -83,7 +104,10 @@ export async function restoreSnapshot(given: RestoreRequest): Promise<Restored> 
   }
 }
 
-async function restoreFrom(origin: Origin, { file, config, told }: RestoreRequest): Promise<Restored> {
+async function restoreFrom(
+  origin: Origin,
+  { file, config, splitKeys = [], told }: RestoreRequest,
+): Promise<Restored> {
   await claimDirectory(config.dataDir)
   const restored = await build(
     origin,
@@ -91,6 +115,8 @@ async function restoreFrom(origin: Origin, { file, config, told }: RestoreReques
     told,
   )
   origin.check()
+  await rememberSplits(join(config.dataDir, RESTORING), splitKeys)
+  if (origin.recovery !== undefined) await keepRecovery(join(config.dataDir, RESTORING), origin.recovery)
   await rename(join(config.dataDir, RESTORING), join(config.dataDir, STORE))
   await syncDirectory(config.dataDir)
   const log = origin.replayed()
@@ -119,7 +145,7 @@ function isFree(path: string): boolean {
 }
 
 async function build(origin: Origin, setup: NodeSetup, told: RestoreRequest['told']): Promise<Restored> {
-  const { source, bumpRevision, afterwards } = origin
+  const { source, bumpRevision, afterwards, lostLeaseTtl } = origin
   const { auth, alarms } = origin.known()
   const { nodes, metaConfig, shards, replicas = 0, oracle = false } = bootstrapOf(setup)
   const shard = shards[0]
@@ -135,12 +161,13 @@ async function build(origin: Origin, setup: NodeSetup, told: RestoreRequest['tol
     })
   const rowsOf = (machine: Machine): readonly StoreWrite[] => metaWrites(metaOf(machine), EMPTY_AUTH)
   const directory = join(setup.config.dataDir, RESTORING)
+  const cipher = await cipherOf(directory, setup)
   const [stateDirectory, logDirectory] = [join(directory, 'state'), join(directory, 'log')]
   for (const path of [stateDirectory, logDirectory]) await mkdir(path, { mode: 0o700 })
   // Also where another member has the shard: what is in the file is checked, and the newest revision is known.
   const isHere = shard.replicas.some(({ node }) => node === setup.self)
   const shardDirectory = isHere ? stateDirectory : join(directory, 'elsewhere')
-  const machine = await withEngine(shardDirectory, engine =>
+  const machine = await withEngine(shardDirectory, cipher, engine =>
     restoreRows(source, engine, {
       shard: {
         group: shard.group,
@@ -150,6 +177,7 @@ async function build(origin: Origin, setup: NodeSetup, told: RestoreRequest['tol
         ...(auth.fence > 0 ? { authFence: { revision: auth.fence, enabled: auth.enabled } } : {}),
       },
       bumpRevision,
+      lostLeaseTtl,
       at: { ...FIRST, config: encodeConfig(votersOf(shard.replicas)) },
       afterwards,
       told,
@@ -159,21 +187,31 @@ async function build(origin: Origin, setup: NodeSetup, told: RestoreRequest['tol
   )
   if (!isHere) {
     await rm(shardDirectory, { recursive: true })
-    await withEngine(stateDirectory, engine => engine.batch(rowsOf(machine), { sync: true }))
+    await withEngine(stateDirectory, cipher, engine => engine.batch(rowsOf(machine), { sync: true }))
   }
   const groups = isHere ? [groupId(0), shard.group] : [groupId(0)]
-  await writeLog(setup, logDirectory, { index: machine.applied, term: machine.appliedTerm }, groups)
+  await writeLog(setup, logDirectory, { index: machine.applied, term: machine.appliedTerm }, groups, cipher)
   await recordFounding(directory, setup.config)
   for (const path of [stateDirectory, logDirectory, directory]) await syncDirectory(path)
   const { revision, compactRevision, leases } = machine
   return { revision, compactRevision, leases: leases.size }
 }
 
+/** What is restored is encrypted from the start, where it shall be. */
+async function cipherOf(directory: string, { config, logger }: NodeSetup): Promise<DiskCipher | null> {
+  const keys = await openDataKeys(directory, config, logger)
+  await keys?.save()
+  keys?.close()
+  return keys?.cipher ?? null
+}
+
 async function withEngine<Value>(
   path: string,
-  work: (engine: LevelEngine) => Promise<Value>,
+  cipher: DiskCipher | null,
+  work: (engine: Engine) => Promise<Value>,
 ): Promise<Value> {
-  const engine = await LevelEngine.open(path)
+  const level = await LevelEngine.open(path)
+  const engine = cipher === null ? level : await EncryptedEngine.open(level, cipher)
   try {
     return await work(engine)
   } finally {
@@ -187,16 +225,21 @@ async function writeLog(
   directory: string,
   base: { readonly index: Index; readonly term: Term },
   groups: readonly ReturnType<typeof groupId>[],
+  cipher: DiskCipher | null,
 ): Promise<void> {
-  const log = await createStore(new FileDisk(directory), {
+  const identity = {
     clusterId: cluster,
     nodeId: self,
     incarnation: incarnation(randomBytes(8).readBigUInt64BE()),
-  })
+  }
+  const log = await createStore(new FileDisk(directory), identity, { cipher })
   try {
     const hardState = { term: base.term, vote: NO_REPLICA, commit: base.index }
     const persist = { hardState, entries: [], reset: { base, keep: false } }
-    const written = await log.append({ groups: groups.map(group => ({ group, persist })) })
+    const written = await log.append({
+      groups: groups.map(group => ({ group, persist })),
+      level: cipher === null ? null : ENCRYPTED_LEVEL,
+    })
     if (written === 'noSpace')
       throw new SnapshotError(`The disk is full: there is no space for ${directory}.`)
     await log.cover()

@@ -2,15 +2,12 @@ import { crc32 } from 'node:zlib'
 import { leaseId, LIMITS, type Revision, type StoreWrite } from '@kvorum/model'
 import {
   beginRestore,
-  createOverlay,
   finishRestore,
   foundRevisions,
   type Lease,
   type Machine,
   type NumberedChange,
   type Overlay,
-  overlayDrop,
-  overlayFreeze,
   overlayPut,
   type RestoredAt,
   type RestoreOptions,
@@ -21,13 +18,16 @@ import { encodeRevisions, ORACLE_REVISIONS, type ShardRevisions } from '@kvorum/
 import { codec } from '@kvorum/protocol'
 import { BboltError, type BboltEntry, type Engine } from '@kvorum/storage'
 import { decodeRevisionKey, META_KEYS } from './etcdBuckets.js'
-import { bucketOf, entriesOf, type SourceFile } from './sourceFile.js'
+import { RowWriter } from './rowWriter.js'
+import { bucketOf, entriesOf, type Buckets } from './sourceFile.js'
 
 /** What a snapshot file says of keys and leases, as rows of an empty state store. */
 export interface RestoreKeys {
   readonly shard: Omit<RestoreOptions, 'checksum' | 'compactRevision' | 'leases'>
   /** Added to the newest revision of the file; everything is then compacted. */
   readonly bumpRevision: number
+  /** See the machine's RestoreOptions. */
+  readonly lostLeaseTtl?: number | undefined
   readonly at: Omit<RestoredAt, 'revision' | 'compacted'>
   /** What came after the file; null: it is all there is. */
   readonly afterwards: ((restored: Restoring) => Promise<void>) | null
@@ -49,32 +49,33 @@ export interface Restoring {
 /** Gathered before they are handed to the store. */
 const CHANGES_MAX = 256
 
-export async function restoreRows(source: SourceFile, engine: Engine, plan: RestoreKeys): Promise<Machine> {
+export async function restoreRows(source: Buckets, engine: Engine, plan: RestoreKeys): Promise<Machine> {
   const compactRevision = await compactRevisionOf(source)
-  const overlay = createOverlay()
+  const rows = new RowWriter(engine)
+  const { overlay } = rows
   const restore = beginRestore(overlay, {
     ...plan.shard,
     checksum: (bytes, seed) => crc32(bytes, seed),
     compactRevision,
     leases: await leasesOf(source),
+    ...(plan.lostLeaseTtl === undefined ? {} : { lostLeaseTtl: plan.lostLeaseTtl }),
   })
   let revision: Revision = Math.max(1, compactRevision)
   for await (const page of changesOf(source)) {
-    const taken = await runOn(engine, restoreChanges(restore, page.changes))
+    const taken = await rows.run(restoreChanges(restore, page.changes))
     if (!taken.ok) throw new BboltError(taken.reason)
     revision = Math.max(revision, page.revision)
     plan.told?.(page.changes.length)
-    if (overlay.activeBytes >= LIMITS.flushBytes) await flush(engine, overlay, false)
   }
   const machine = finishRestore(restore, {
     ...plan.at,
     revision: revision + plan.bumpRevision,
     compacted: plan.bumpRevision > 0,
   })
-  await plan.afterwards?.({ machine, overlay, run: step => runOn(engine, step, overlay) })
+  await plan.afterwards?.({ machine, overlay, run: step => rows.run(step) })
   if (plan.oracle) foundRevisions(machine, overlay, encodeRevisions(oracleFrom(machine.revision)))
   for (const row of plan.others(machine)) overlayPut(overlay, row)
-  await flush(engine, overlay, true)
+  await rows.flush({ sync: true })
   return machine
 }
 
@@ -83,29 +84,8 @@ const oracleFrom = (denseUpTo: Revision): ShardRevisions => ({
   mode: { kind: 'oracle', denseUpTo },
 })
 
-async function flush(engine: Engine, overlay: Overlay, sync: boolean): Promise<void> {
-  const layer = overlayFreeze(overlay)
-  if (layer === null) return
-  await engine.batch(layer.writes, { sync })
-  overlayDrop(overlay, layer.id)
-}
-
-/** `overlay`: of a step that writes much and waits in between. */
-async function runOn<Value>(engine: Engine, step: Step<Value>, overlay?: Overlay): Promise<Value> {
-  const flushed = async (): Promise<void> => {
-    if (overlay !== undefined && overlay.activeBytes >= LIMITS.flushBytes) await flush(engine, overlay, false)
-  }
-  let state = step.next()
-  while (state.done !== true) {
-    await flushed()
-    state = step.next(await engine.fetch(state.value))
-  }
-  await flushed()
-  return state.value
-}
-
 /** A compaction that was ordered counts, whether etcd had finished it or not. */
-async function compactRevisionOf(source: SourceFile): Promise<Revision> {
+async function compactRevisionOf(source: Buckets): Promise<Revision> {
   const meta = await bucketOf(source, 'meta')
   const revisions = [META_KEYS.scheduledCompaction, META_KEYS.finishedCompaction].map(name => {
     const value = meta.get(name)
@@ -116,7 +96,7 @@ async function compactRevisionOf(source: SourceFile): Promise<Revision> {
 
 const LEASE = codec('leasepb.Lease')
 
-async function leasesOf(source: SourceFile): Promise<Lease[]> {
+async function leasesOf(source: Buckets): Promise<Lease[]> {
   const leases: Lease[] = []
   for await (const page of entriesOf(source, 'lease')) {
     for (const { value } of page) {
@@ -134,7 +114,7 @@ interface ChangePage {
   readonly revision: Revision
 }
 
-async function* changesOf(source: SourceFile): AsyncGenerator<ChangePage, void, undefined> {
+async function* changesOf(source: Buckets): AsyncGenerator<ChangePage, void, undefined> {
   let changes: NumberedChange[] = []
   let revision: Revision = 0
   let bytes = 0

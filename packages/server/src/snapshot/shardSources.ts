@@ -7,6 +7,7 @@ import {
   type HeldState,
   type KeyRange,
   type KeyValue,
+  type Revision,
   type StoreAnswer,
   type StoreNeed,
 } from '@kvorum/model'
@@ -39,11 +40,11 @@ export interface ShardReader {
 }
 
 export const runOn =
-  (fetch: (need: StoreNeed) => Promise<StoreAnswer>, signal: AbortSignal): RunStep =>
+  (fetch: (need: StoreNeed) => Promise<StoreAnswer>, signal?: AbortSignal): RunStep =>
   async step => {
     let state = step.next()
     while (state.done !== true) {
-      signal.throwIfAborted()
+      signal?.throwIfAborted()
       state = step.next(await fetch(state.value))
     }
     return state.value
@@ -63,7 +64,8 @@ export async function openShards(
     const shards: OpenShard[] = []
     for (const shard of meta.shards.shards) {
       const machine = await run(loadMachine({ ...shard, checksum }))
-      assert(machine !== null && machine.applying === 0, () => 'the held state has whole shards')
+      if (machine === null) throw new HeldStateLost(`shard ${shard.group} was split off or merged meanwhile`)
+      assert(machine.applying === 0, () => 'the held state has whole shards')
       shards.push({ machine, run })
     }
     return shards
@@ -125,11 +127,12 @@ function readerOf(readers: readonly ShardReader[], key: Uint8Array): ShardReader
   return readers[low]!
 }
 
-/** The changes of all shards in the order of their revisions, a page of each in memory. */
+/** The changes of all shards after a revision, in the order of their revisions; a page of each in memory. */
 export async function* changesOf(
   readers: readonly ShardReader[],
+  since: Revision,
 ): AsyncGenerator<readonly NumberedChange[], void, undefined> {
-  const streams = readers.map(({ reader, run }) => streamOf(openChanges(reader), run))
+  const streams = readers.map(({ reader, run }) => streamOf(openChanges(reader, since), run))
   if (streams.length === 1) {
     for (let page = await streams[0]!.next(); page !== null; page = await streams[0]!.next()) yield page
     return

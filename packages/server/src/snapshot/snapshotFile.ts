@@ -8,6 +8,8 @@ import {
   type BboltWriter,
 } from '@kvorum/storage'
 
+import { FileCipher } from '../encryption/passingCipher.js'
+
 /** Pages gathered before they are written. */
 const WRITE_BYTES = 1024 * 1024
 
@@ -15,16 +17,19 @@ const WRITE_BYTES = 1024 * 1024
 export class SnapshotFile {
   readonly writer: BboltWriter = createBboltWriter()
   readonly #handle: FileHandle
+  /** The disk keeps the bytes of a file that has gone; null: they may be read there. */
+  readonly #cipher: FileCipher | null
   #at = HEAD_PAGES * PAGE_BYTES
 
-  private constructor(handle: FileHandle) {
+  private constructor(handle: FileHandle, cipher: FileCipher | null) {
     this.#handle = handle
+    this.#cipher = cipher
   }
 
-  static async create(path: string): Promise<SnapshotFile> {
+  static async create(path: string, encrypted: boolean): Promise<SnapshotFile> {
     const handle = await open(path, 'wx+', 0o600)
     await unlink(path)
-    return new SnapshotFile(handle)
+    return new SnapshotFile(handle, encrypted ? new FileCipher() : null)
   }
 
   /** Writes what has gathered, if it is worth it. */
@@ -33,8 +38,9 @@ export class SnapshotFile {
   }
 
   async finish(): Promise<void> {
-    const head = finishFile(this.writer)
+    const finished = finishFile(this.writer)
     await this.#writePages()
+    const head = this.#cipher?.turn(finished, 0) ?? finished
     await this.#handle.write(head, 0, head.length, 0)
   }
 
@@ -44,7 +50,8 @@ export class SnapshotFile {
 
   async read(offset: number, length: number): Promise<Buffer> {
     const { buffer, bytesRead } = await this.#handle.read(Buffer.allocUnsafe(length), 0, length, offset)
-    return buffer.subarray(0, bytesRead)
+    const bytes = buffer.subarray(0, bytesRead)
+    return this.#cipher?.turn(bytes, offset) ?? bytes
   }
 
   close(): Promise<void> {
@@ -52,7 +59,8 @@ export class SnapshotFile {
   }
 
   async #writePages(): Promise<void> {
-    const bytes = Buffer.concat(takePages(this.writer))
+    const pages = Buffer.concat(takePages(this.writer))
+    const bytes = this.#cipher?.turn(pages, this.#at) ?? pages
     for (let written = 0; written < bytes.length;) {
       const { bytesWritten } = await this.#handle.write(bytes, written, bytes.length - written, this.#at)
       written += bytesWritten

@@ -12,11 +12,11 @@ import {
   type Revision,
 } from '@kvorum/model'
 import { CorruptRecordError, type KvHash } from '@kvorum/machine'
+import { isEncrypted } from '../encryption/passingCipher.js'
 import type { Logger } from '../logging.js'
 import { freeBytesOf } from '../node/roomNeeds.js'
-import { buildSnapshot } from './build.js'
+import { buildSnapshot, CompactedError, type BuiltSnapshot } from './build.js'
 import { hashHeld } from './heldHash.js'
-import type { SnapshotFile } from './snapshotFile.js'
 
 const FOLDER = 'snapshots'
 
@@ -30,7 +30,7 @@ const TRIES = 3
 export type HeldHash = KvHash & { readonly newest: Revision }
 
 /** A finished file; closing it frees its place and its room on the disk. */
-export interface MadeSnapshot {
+export interface MadeSnapshot extends Omit<BuiltSnapshot, 'file'> {
   readonly bytes: number
   read(offset: number, length: number): Promise<Buffer>
   close(): Promise<void>
@@ -39,6 +39,7 @@ export interface MadeSnapshot {
 /** Makes snapshot files beside the data, a few at a time. */
 export class Snapshots {
   readonly #node: KvNode
+  readonly #dataDir: string
   readonly #folder: string
   readonly #logger: Logger
   readonly #freeBytes: (path: string) => Promise<number>
@@ -47,6 +48,7 @@ export class Snapshots {
 
   constructor(node: KvNode, dataDir: string, logger: Logger, freeBytes = freeBytesOf) {
     this.#node = node
+    this.#dataDir = dataDir
     this.#folder = join(dataDir, FOLDER)
     this.#logger = logger
     this.#freeBytes = freeBytes
@@ -55,18 +57,20 @@ export class Snapshots {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 })
   }
 
-  async make(signal: AbortSignal): Promise<Result<MadeSnapshot>> {
+  /** `since`: only what was changed after that revision; see BuildPlan. */
+  async make(signal: AbortSignal, since: Revision = 0): Promise<Result<MadeSnapshot>> {
     if (this.#open >= LIMITS.snapshotsMax) return refuse('tooManyRequests')
     this.#open++
     const directory = join(this.#folder, String(this.#next++))
-    const made = await this.#tried(directory, signal)
+    const made = await this.#tried(directory, signal, since)
     if (!made.ok) {
       this.#open--
       return made
     }
-    const file = made.value
+    const { file, ...reach } = made.value
     let closed = false
     return ok({
+      ...reach,
       bytes: file.bytes,
       read: (offset, length) => file.read(offset, length),
       close: async () => {
@@ -95,9 +99,9 @@ export class Snapshots {
     }
   }
 
-  async #tried(directory: string, signal: AbortSignal): Promise<Result<SnapshotFile>> {
+  async #tried(directory: string, signal: AbortSignal, since: Revision): Promise<Result<BuiltSnapshot>> {
     try {
-      const made = await this.#build(directory, signal)
+      const made = await this.#build(directory, signal, since)
       await rm(directory, { recursive: true, force: true })
       return made
     } catch (error) {
@@ -105,12 +109,13 @@ export class Snapshots {
     }
   }
 
-  async #build(directory: string, signal: AbortSignal): Promise<Result<SnapshotFile>> {
+  async #build(directory: string, signal: AbortSignal, since: Revision): Promise<Result<BuiltSnapshot>> {
     if ((await this.#freeBytes(this.#folder)) < this.#node.status().diskBytes + SPARE_BYTES) return NO_ROOM
     return this.#held(signal, async held => {
       await rm(directory, { recursive: true, force: true })
       await mkdir(directory, { mode: 0o700 })
-      return ok(await buildSnapshot(held, directory, signal))
+      const encrypted = isEncrypted(this.#dataDir)
+      return ok(await buildSnapshot(held, directory, signal, { encrypted, since }))
     })
   }
 
@@ -136,6 +141,8 @@ export class Snapshots {
   #failure(error: unknown, signal: AbortSignal): ReturnType<typeof refuse> {
     if (signal.aborted) return refuse('canceled')
     if (error instanceof HeldStateLost) return refuse('unhealthy')
+    if (error instanceof CompactedError)
+      return refuse('compacted', { compactRevision: error.compactRevision })
     if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return NO_ROOM
     this.#logger.error({ error: error instanceof Error ? error.stack : String(error) }, 'a snapshot failed')
     return error instanceof CorruptRecordError ? refuse('corrupt') : refuse('internal')

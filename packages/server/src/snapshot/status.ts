@@ -15,8 +15,8 @@ export interface SnapshotStatus {
 }
 
 /** Reads the whole file. Throws SnapshotError where it is damaged. */
-export async function snapshotStatus(path: string): Promise<SnapshotStatus> {
-  const source = await openSource(path)
+export async function snapshotStatus(path: string, keyFile = ''): Promise<SnapshotStatus> {
+  const source = await openSource(path, keyFile)
   try {
     if (source.hashed) await checkHash(source)
     let [hash, revision, totalKey] = [0, 0, 0]

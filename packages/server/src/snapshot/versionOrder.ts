@@ -1,7 +1,8 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { ByteReader, ByteWriter, LIMITS, type StoreWrite } from '@kvorum/model'
 import type { OldVersion } from '@kvorum/machine'
-import { LevelEngine } from '@kvorum/storage'
+import { EncryptedEngine, LevelEngine, type Engine } from '@kvorum/storage'
+import { passingCipher } from '../encryption/passingCipher.js'
 
 /**
  * Sorts where versions lie by the revision they were written at. There may be as many of them as there are keys,
@@ -9,17 +10,19 @@ import { LevelEngine } from '@kvorum/storage'
  */
 export class VersionOrder {
   readonly #directory: string
-  readonly #engine: LevelEngine
+  readonly #engine: Engine
 
-  private constructor(directory: string, engine: LevelEngine) {
+  private constructor(directory: string, engine: Engine) {
     this.#directory = directory
     this.#engine = engine
   }
 
-  static async create(directory: string): Promise<VersionOrder> {
+  static async create(directory: string, encrypted: boolean): Promise<VersionOrder> {
     await rm(directory, { recursive: true, force: true })
     await mkdir(directory, { recursive: true, mode: 0o700 })
-    return new VersionOrder(directory, await LevelEngine.open(directory))
+    const level = await LevelEngine.open(directory)
+    const engine = encrypted ? await EncryptedEngine.open(level, passingCipher()) : level
+    return new VersionOrder(directory, engine)
   }
 
   async add(versions: readonly OldVersion[]): Promise<void> {

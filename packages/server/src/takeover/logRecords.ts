@@ -2,7 +2,8 @@ import { open, type FileHandle } from 'node:fs/promises'
 import { LIMITS, MalformedError } from '@kvorum/model'
 import { codec, type pb } from '@kvorum/protocol'
 import { crc32c } from '@kvorum/storage'
-import { readAt, SnapshotError } from '../snapshot/sourceFile.js'
+import { readAt } from '@kvorum/backup'
+import { SnapshotError } from '../snapshot/sourceFile.js'
 
 /**
  * The files of etcd's log hold frames, one behind the other, and zeros behind the last:

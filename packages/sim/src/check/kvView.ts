@@ -164,6 +164,12 @@ export class Truth {
     return right
   }
 
+  /** Takes over all keys of `right`, with their whole history. */
+  absorb(right: Truth): void {
+    this.#first = Math.max(this.revision, right.revision)
+    for (const change of right.#revisions) this.add(change)
+  }
+
   /** The events of one revision; null if nothing was written at it. */
   events(revision: Revision): RevisionEvents | null {
     const found = this.#revisions[this.#indexFrom(revision)]

@@ -12,7 +12,7 @@ import type { Anomaly } from './anomaly.js'
 import { evaluate } from './kvReference.js'
 import { deletedKey, type Truth } from './kvView.js'
 import { Matching } from './matching.js'
-import { sameReply, type KvHistory, type KvOperation } from './models/kv.js'
+import { mayBeOld, sameReply, type KvHistory, type KvOperation } from './models/kv.js'
 
 /**
  * Strict serializability of a key-value history whose answers carry revisions, in O(n log n): the revisions
@@ -42,7 +42,7 @@ export function checkRevisionOrder(
   // Last: a revoke that found no keys shows the revision of another write, which may have taken the lease's last key.
   for (const operation of answered) claimRevoke(operation, truth, owners)
   found.push(...checkRefused(history, truth))
-  const bounds = returnedBefore(history.filter(operation => !isSerializable(operation)))
+  const bounds = returnedBefore(history.filter(operation => !mayBeOld(operation.op)))
   found.push(...attribute(history, truth, owners, returnedBefore(history)))
   found.push(...checkRealTime(history, truth, owners, bounds))
   if (options.monotonicReads) found.push(...checkMonotonicReads(history))
@@ -65,8 +65,6 @@ export function changed(op: Op, reply: OpReply): boolean {
     }
   }
 }
-
-const isSerializable = ({ op }: KvOperation): boolean => op.kind === 'read' && op.serializable
 
 function checkAnswer(
   operation: KvOperation,
@@ -221,7 +219,7 @@ function checkRealTime(
   const found: Anomaly[] = []
   const wrote = new Set([...owners.values()].map(operation => operation.id))
   for (const operation of history) {
-    if (operation.outcome !== 'ok' || isSerializable(operation)) continue
+    if (operation.outcome !== 'ok' || mayBeOld(operation.op)) continue
     const { revision } = operation.result!
     const bound = bounds.get(operation.id)!
     if (revision > bound || (revision === bound && !wrote.has(operation.id))) continue

@@ -1,4 +1,4 @@
-import { LEVEL, META_GROUP, NEXT_LEVEL, type GroupId, type JoinAnswer, type JoinRequest } from '@kvorum/model'
+import { META_GROUP, NEXT_LEVEL, type GroupId, type JoinAnswer, type JoinRequest } from '@kvorum/model'
 import type { BalanceOptions } from '@kvorum/node'
 import { silenceAfter } from '@kvorum/peer'
 import { Recorder } from '../check/history.js'
@@ -12,6 +12,7 @@ import type { Station } from '../network/partition.js'
 import { Addresses, urlOf } from '../node/addresses.js'
 import { structuredFrames, wireFrames } from '../node/frames.js'
 import type { Joins } from '../node/nodeConfig.js'
+import { zoneAt } from '../plan/zones.js'
 import { answerJoin } from '../node/place.js'
 import { SimNode } from '../node/simNode.js'
 import { LOG_MENDED } from '../node/start.js'
@@ -40,6 +41,7 @@ const BALANCE: BalanceOptions = {
   holdLeaderMs: 5_000,
   transfersMax: 4,
   splitBytes: 0,
+  mergeBytes: 0,
   tellLoadsMs: 500,
   busyRequests: Infinity,
   hotForMs: 1_500,
@@ -53,6 +55,7 @@ function balanceOf({ balanced, splitBytes, busyRequests }: ClusterOptions): Bala
 
 /** What the node notes of it; only for the coverage. */
 const SPLIT_BY_ITSELF = 'A shard is to be split'
+const MISSED_MERGE = 'This node missed a merge'
 
 /** All nodes of a run with what lies between and around them. */
 export class Cluster {
@@ -62,6 +65,8 @@ export class Cluster {
   readonly network: Network
   readonly observer: Observer
   readonly coverage = new Coverage()
+  /** The faults that really happened, by kind. */
+  readonly faults = new Coverage()
   /** The founders, then newcomers as they come. */
   readonly nodes: SimNode[]
   /** That the cluster begins with; the first one always has the first keys. */
@@ -108,9 +113,11 @@ export class Cluster {
       started: () => undefined,
       noted: ({ text, facts }) => {
         if (text === LOG_MENDED) this.coverage.mark(text)
+        if (text.startsWith(MISSED_MERGE)) this.faults.mark('missed merge')
         if (text === SPLIT_BY_ITSELF) this.coverage.mark(`split by itself: ${String(facts['reason'])}`)
       },
       ended: node => {
+        if (node.errorInjected) this.faults.mark('disk error')
         if (node.status === 'down') this.schedule.after(RESTART_AFTER, 'restart', () => node.start())
       },
     }
@@ -144,8 +151,9 @@ export class Cluster {
       log: plan.log,
       recoveredEntriesMax: plan.recoveredEntriesMax,
       balance: balanceOf(plan.swarm.cluster),
+      zone: zoneAt(station, plan.swarm.cluster),
       // Whoever joins does it with the newest release.
-      level: joins !== null && plan.swarm.cluster.upgraded ? NEXT_LEVEL : LEVEL,
+      level: joins !== null && plan.swarm.cluster.upgraded ? NEXT_LEVEL : plan.swarm.cluster.level,
     }
     return new SimNode(config, this.world, this.random.stream(`node ${station}`))
   }

@@ -2,7 +2,6 @@ import {
   type BootIdentity,
   type Entry,
   type GroupId,
-  type GroupMessage,
   type Index,
   META_GROUP,
   toKeyString,
@@ -22,20 +21,24 @@ import { type Message, type Raft, termAt } from '@kvorum/raft'
 import type { Micros } from '../determinism/schedule.js'
 import { Access } from '../invariants/access.js'
 import { AutoCompactions } from '../invariants/autoCompactions.js'
+import { Backpressure } from '../invariants/backpressure.js'
 import { Failure } from '../invariants/failure.js'
 import { InvariantSet } from '../invariants/invariantSet.js'
+import { AgedReads } from '../invariants/agedReads.js'
 import { LeaseIntervals } from '../invariants/leases.js'
 import { configInForce, type ReplicaRecord } from '../invariants/ledger.js'
 import { LogShadow } from '../invariants/logShadow.js'
 import { Members, type MembersAt } from '../invariants/members.js'
 import type { At, EntryMark } from '../invariants/observation.js'
-import { configsFrom, markOf, positionsOf } from '../invariants/raftLens.js'
+import { configsFrom, markOf, positionsOf, raftMessagesIn } from '../invariants/raftLens.js'
 import { ShardMaps } from '../invariants/shardMaps.js'
+import { checkStall } from '../invariants/stalls.js'
 import type { Station } from '../network/partition.js'
 import type { StoredState } from '../node/storedState.js'
 import { keyPrefix } from '../plan/plan.js'
 import type { Deed, GroundTruth } from '../truths/groundTruth.js'
 import { Truths } from '../truths/truths.js'
+import { checkAbsorbed, checkInherited } from './absorptions.js'
 
 /** One group as a node's disks had it when the node started. */
 export interface FoundGroup {
@@ -65,6 +68,7 @@ interface ReplicaView {
   applied: Index
   installs: boolean
   compacted: number
+  epoch: number
 }
 
 /** What one life of a node has shown so far. */
@@ -74,6 +78,8 @@ export interface NodeView {
   admitted: boolean
   /** By which it routed when it was last looked at. */
   map: ShardMap | null
+  /** Absorbed shards whose replicas it has ended. */
+  readonly dissolved?: ReadonlySet<GroupId>
   readonly replicas: Map<GroupId, ReplicaView>
 }
 
@@ -84,6 +90,7 @@ export interface NodeView {
 export class Observer {
   readonly invariants: InvariantSet
   readonly leases: LeaseIntervals
+  readonly agedReads: AgedReads
   readonly compactions: AutoCompactions
   readonly access = new Access()
   readonly members = new Members()
@@ -91,6 +98,9 @@ export class Observer {
   readonly maps = new ShardMaps()
   /** Leases whose end a client has asked for. */
   readonly revokesAsked = new Set<bigint>()
+  /** A process continues after a stall. */
+  readonly resumed = checkStall
+  readonly #backpressure = new Backpressure()
   readonly #now: () => Micros
   readonly #founded: ReadonlySet<GroupId>
   readonly #marks = new WeakMap<Entry, EntryMark>()
@@ -108,6 +118,7 @@ export class Observer {
     const { shards, oneOrder, oracle } = options
     this.invariants = new InvariantSet({ dense: shards.length === 1 && !oracle, oracle: oneOrder })
     this.leases = new LeaseIntervals({ drift: options.drift })
+    this.agedReads = new AgedReads({ drift: options.drift })
     this.compactions = new AutoCompactions(options.retention)
     this.#now = options.now
     this.#founded = new Set(shards.map(({ group }) => group))
@@ -120,6 +131,7 @@ export class Observer {
       found,
       admitted: found.admitted,
       map: null,
+      dissolved: state.replicas.dissolved,
       replicas: new Map<GroupId, ReplicaView>(),
     }
     for (const group of state.groups.values()) this.#replica(view, group)
@@ -131,7 +143,7 @@ export class Observer {
     const known = replicas.get(group)
     if (known !== undefined) return known
     const at = { node: found.station, group, replica }
-    const fresh = { at, role: '', started: false, applied: 0, installs: false, compacted: 0 }
+    const fresh = { at, role: '', started: false, applied: 0, installs: false, compacted: 0, epoch: 1 }
     replicas.set(group, fresh)
     return fresh
   }
@@ -169,6 +181,12 @@ export class Observer {
       if (replica === undefined || !replica.started || installing) continue
       this.invariants.observe({ kind: 'storeDurable', at: replica.at, applied })
     }
+    for (const [group, { at, started }] of view.replicas) {
+      if (!started || view.dissolved?.has(group) !== true || (stored.get(group)?.applied ?? 0) > 0) continue
+      // Without a state of an absorbed shard, the store needs nothing of its log.
+      const { isAbsorbed, applied } = this.truths.get(group)
+      if (isAbsorbed) this.invariants.observe({ kind: 'storeDurable', at, applied })
+    }
   }
 
   mark(entry: Entry): EntryMark {
@@ -178,6 +196,7 @@ export class Observer {
   }
 
   afterTurn(view: NodeView, state: NodeState, orders: Orders): void {
+    this.#backpressure.node(state)
     if (view.map !== state.shards) this.maps.routed((view.map = state.shards))
     for (const group of state.groups.values()) {
       const replica = this.#replica(view, group)
@@ -196,6 +215,12 @@ export class Observer {
     for (const group of state.groups.values()) {
       const replica = view.replicas.get(group.id)!
       if (replica.started) this.#applied(view, replica, group)
+    }
+    for (const { text, facts } of orders.notes) {
+      const right = text === 'Shards merged' ? view.replicas.get(facts['right'] as GroupId) : undefined
+      // A snapshot that it installed in this very turn has not been seen.
+      if (right?.started === true && !right.installs)
+        checkAbsorbed(this.truths.get(right.at.group), this.invariants.ledger.replica(right.at)!.log.last)
     }
   }
 
@@ -286,7 +311,9 @@ export class Observer {
     }
     if (changed && leads) invariants.observe({ kind: 'leader', at, term: raft.term })
     this.#positions(record, at, raft)
-    if (leads) this.#progress(at, raft)
+    if (!leads) return
+    this.#progress(at, raft)
+    this.#backpressure.leader(id, raft, fresh)
   }
 
   #installed({ at, installs }: ReplicaView, record: ReplicaRecord, raft: Raft): void {
@@ -301,9 +328,9 @@ export class Observer {
   #positions(record: ReplicaRecord, at: At, raft: Raft): void {
     const before = record.positions
     const now = positionsOf(raft, record.storeDurable)
-    const positions = raft.lost
-      ? { ...now, applied: Math.max(before.applied, now.applied), snapshot: before.snapshot }
-      : now
+    // It may have installed a snapshot and lost it again in one turn.
+    const snapshot = Math.max(before.snapshot, Math.min(now.snapshot, now.purged))
+    const positions = raft.lost ? { ...now, applied: Math.max(before.applied, now.applied), snapshot } : now
     this.invariants.observe({ kind: 'positions', at, positions })
   }
 
@@ -345,6 +372,14 @@ export class Observer {
       if (index === truth.applied + 1) this.#first(truth, mark)
     }
     replica.applied = machine.applied
+    if (
+      machine.shard !== null &&
+      machine.shard.epoch !== replica.epoch &&
+      machine.applied === truth.applied
+    ) {
+      replica.epoch = machine.shard.epoch
+      checkInherited(truth, machine.shard)
+    }
     const compacted = machine.shard?.compactRevision ?? 0
     if (compacted !== replica.compacted && group.id === 1) {
       replica.compacted = compacted
@@ -358,7 +393,7 @@ export class Observer {
     const entry = this.truths.entryOf(truth.group, mark)
     if (entry === undefined)
       throw new Failure('an entry nobody had seen', { group: truth.group, index: mark.index })
-    const deed = truth.apply(entry)
+    const deed = truth.apply(entry, group => this.truths.get(group))
     if (truth.group === META_GROUP && entry.kind === 'normal') {
       this.access.metaApplied(decodeMetaCommand(entry.data))
     }
@@ -426,10 +461,4 @@ const NO_ENTRIES: readonly Entry[] = []
 export function valuesOf(op: Op): string[] {
   if (op.kind === 'put') return [toKeyString(op.value)]
   return op.kind === 'txn' ? [...op.success, ...op.failure].flatMap(valuesOf) : []
-}
-
-/** What of it replicas say to each other, alone or together with others. */
-function raftMessagesIn(parcel: PeerMessage<Message>): readonly GroupMessage<Message>[] {
-  if (parcel.kind === 'raft') return [parcel]
-  return parcel.kind === 'heartbeats' ? parcel.beats : []
 }

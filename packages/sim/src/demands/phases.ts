@@ -5,7 +5,6 @@ import { EMPTY_AUTH, metaWrites } from '@kvorum/placement'
 import type { Cluster } from '../cluster/cluster.js'
 import { MILLISECOND, SECOND, type Micros } from '../determinism/schedule.js'
 import { Failure } from '../invariants/failure.js'
-import type { SimNode } from '../node/simNode.js'
 import { keyPrefix, type Area } from '../plan/plan.js'
 import { isSplit } from '../plan/swarm.js'
 import type { AccessWorkload } from '../workloads/accessWorkload.js'
@@ -14,8 +13,10 @@ import { get, put, range } from '../workloads/requests.js'
 import type { Watchers } from '../workloads/watchers.js'
 import type { Workload } from '../workloads/workload.js'
 import { askHashes } from './memberHashes.js'
-import { hasWipedMember, members, sound, soundNodes } from './soundReplicas.js'
+import { rowsRepaired } from './repairs.js'
+import { hasWipedMember, sound, soundNodes } from './soundReplicas.js'
 import { followed, isLostFormer, isSettled, nothingLeft } from './whereabouts.js'
+import { isSpread } from './zones.js'
 
 /** What must come true after the faults have ended, each within its time. */
 const FRESH_WRITES = 10
@@ -54,6 +55,8 @@ export function demandProgress(
   demand(cluster, 'splits and moves end, and shards are where the map says', 60 * SECOND, () =>
     isSettled(cluster),
   )
+  if (cluster.plan.swarm.cluster.zones > 0)
+    demand(cluster, 'replicas and voters are spread over the zones', 120 * SECOND, () => isSpread(cluster))
   if (cluster.plan.swarm.cluster.replicas > 0)
     demand(cluster, 'no row is left of what has gone', 20 * SECOND, nothingLeft(cluster))
   demandWhole(cluster)
@@ -67,19 +70,9 @@ export function demandProgress(
   demand(cluster, 'queues are back to nothing', patience, () => quiet(cluster) && converged(cluster))
 }
 
-/** What was damaged is found when it is read; afterwards every replica has its state again, without anybody's help. */
 function demandWhole(cluster: Cluster): void {
-  const rotten = members(cluster).filter(
-    ({ everRotten, corruptGroups }) => everRotten && corruptGroups.length === 0,
-  )
-  let answered = rotten.length === 0
-  if (!answered) askHashes(cluster, rotten, () => (answered = true))
-  demand(cluster, 'damaged rows are replaced', 60 * SECOND, () => answered && rotten.every(isWhole))
+  demand(cluster, 'damaged rows are replaced', 60 * SECOND, rowsRepaired(cluster))
 }
-
-const isWhole = ({ state }: SimNode): boolean =>
-  state !== null &&
-  [...state.groups.values()].every(({ quarantined, machine }) => quarantined === null && !machine.installing)
 
 export function demand(cluster: Cluster, what: string, time: Micros, holds: () => boolean): void {
   const { schedule } = cluster

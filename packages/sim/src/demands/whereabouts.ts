@@ -52,7 +52,8 @@ export function isSettled(cluster: Cluster): boolean {
 function isSettledAt(cluster: Cluster, { id, state }: SimNode, living: readonly SimNode[]): boolean {
   const { balanced, replicas } = cluster.plan.swarm.cluster
   const meta = state?.groups.get(META_GROUP)?.machine.meta
-  if (!state || !meta || meta.operations.length > 0) return false
+  if (!state || !meta || meta.operations.length > 0 || meta.merge !== null) return false
+  if ([...state.groups.keys()].some(group => cluster.observer.truths.get(group).isAbsorbed)) return false
   if (meta.shards.shards.length !== cluster.observer.truths.shards.length) return false
   if ([...state.replicas.retired.values()].some(({ phase }) => phase !== 'gone')) return false
   const able = living.filter(node => isVoter(meta, node)).map(node => node.id)

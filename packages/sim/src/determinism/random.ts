@@ -1,3 +1,6 @@
+/** Where a stream is in its sequence. */
+export type RandomState = readonly [number, number, number, number]
+
 /**
  * The only source of chance in a run: sfc32 (Doty-Humphrey's small fast counter, 32 bits) over four uint32.
  *
@@ -30,6 +33,17 @@ export class Random {
       mix(this.#high ^ hashText(text, 0x85ebca6b)),
       mix(this.#low ^ hashText(text, 0xc2b2ae35)),
     )
+  }
+
+  save(): RandomState {
+    return [this.#a, this.#b, this.#c, this.#counter]
+  }
+
+  restore([a, b, c, counter]: RandomState): void {
+    this.#a = a
+    this.#b = b
+    this.#c = c
+    this.#counter = counter
   }
 
   uint32(): number {

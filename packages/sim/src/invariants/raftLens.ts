@@ -1,5 +1,5 @@
-import type { Entry, EntryKind, Index } from '@kvorum/model'
-import { termAt, type Raft } from '@kvorum/raft'
+import type { Entry, EntryKind, Index, GroupMessage, PeerMessage } from '@kvorum/model'
+import { termAt, type Raft, type Message } from '@kvorum/raft'
 import { mix } from '../determinism/random.js'
 import type { LogShadow } from './logShadow.js'
 import type { ConfigAt, EntryMark, Positions } from './observation.js'
@@ -41,3 +41,9 @@ export const positionsOf = (raft: Raft, snapshot: Index): Positions => ({
   last: raft.lastIndex,
   configIndex: raft.configs.at(-1)!.index,
 })
+
+/** What of it replicas say to each other, alone or together with others. */
+export function raftMessagesIn(parcel: PeerMessage<Message>): readonly GroupMessage<Message>[] {
+  if (parcel.kind === 'raft') return [parcel]
+  return parcel.kind === 'heartbeats' ? parcel.beats : []
+}

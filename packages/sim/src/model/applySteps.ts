@@ -9,11 +9,11 @@ import { applyNext, nameOf, setAgent } from './shardSteps.js'
 import { tellAsker, tellCoordinator, tellFinisher, waitForLocks } from './transactionSteps.js'
 
 /** A leader, of the day or of an earlier one, applies the next committed entry and answers for what it proposed. */
-export function applySteps(context: Context, world: World, emit: Emit): void {
+export function applySteps(context: Context, world: World, emit: Emit, withDeposed = true): void {
   for (const [s, shard] of world.shards.entries())
     for (const [i, agent] of shard.agents.entries()) {
       if (!agent.leader.open || agent.applied >= shard.committed) continue
-      if (agent.term !== shard.term && isIdle(agent)) continue
+      if (agent.term !== shard.term && (!withDeposed || isIdle(agent))) continue
       const entry = shard.log[agent.applied]!
       emit(`${nameOf(world, s, i)} applies ${describe(entry)}`, () => applyHere(context, world, s, i))
     }
@@ -72,6 +72,9 @@ function noteApplied(context: Context, agent: Agent, entry: Entry, applied: Appl
       return leader
     case 'nothing':
       if (entry.kind === 'compact') return rules.revisionApplied(leader, entry.revision)
+      if (entry.kind === 'absorb') return rules.revisionApplied(leader, entry.stamp)
+      if (entry.kind === 'freeze' && plan.breach !== 'freezeNotCounted')
+        return rules.splitApplied(leader, entry.term)
       if (entry.kind !== 'split') return leader
       if (plan.breach === 'splitBeforeTheSwitchNotCounted' && leader.splitting === 0) return leader
       return rules.splitApplied(leader, entry.term)

@@ -1,14 +1,23 @@
 import { ALL_KEYS } from '@kvorum/model'
 import type { OracleAnswer } from '@kvorum/placement'
 import type { PlannedWork } from './configuration.js'
-import { holds, HOME, POINTS } from './keys.js'
+import { holds, HOME, POINTS, type Key } from './keys.js'
 import { askOracle, askStaleOracles, withoutAnswer, type Emit } from './oracleSteps.js'
 import { must, tell } from './properties.js'
 import type { Replica } from './replica.js'
 import type { Context } from './rules.js'
-import { append, askFor, isLeader, nameOf, openLeaderOf, setAgent } from './shardSteps.js'
+import { absorbEntry, append, askFor, isLeader, nameOf, openLeaderOf, setAgent } from './shardSteps.js'
 import { deliverRevision } from './transactionSteps.js'
-import { ownerOf, replaceAt, replicaOf, streamOf, type Asker, type ReadOp, type World } from './world.js'
+import {
+  ABSORB,
+  ownerOf,
+  replaceAt,
+  replicaOf,
+  streamOf,
+  type Asker,
+  type ReadOp,
+  type World,
+} from './world.js'
 
 /** Writes arrive at leaders, answers of the oracle at whoever asked. */
 export function writeSteps(context: Context, world: World, emit: Emit): void {
@@ -24,6 +33,7 @@ export function writeSteps(context: Context, world: World, emit: Emit): void {
     const i = openLeaderOf(world, s)
     if (i < 0 || (earlier < w && !plan.handBack)) continue
     const agent = world.shards[s]!.agents[i]!
+    if (plan.merge !== null && !takesWrite(agent.replica, key)) continue
     if (!isOfOneShard(context, work, agent.replica)) continue
     const label = `write ${w + 1} of ${key ?? 'the lease'} reaches ${nameOf(world, s, i)}`
     const going = { stage: 'going' as const, born: Math.max(op.born, world.acked) }
@@ -50,6 +60,9 @@ export function writeSteps(context: Context, world: World, emit: Emit): void {
     else askFor(context, queued, s, i, `${label}, which asks its revision`, emit)
   }
 }
+
+const takesWrite = ({ range, transactions }: Replica, key: Key | null): boolean =>
+  transactions.frozen !== true && (key === null || holds(range, key))
 
 /** By what its leader has applied. The others go as transactions, which are planned as such. */
 function isOfOneShard({ plan }: Context, work: PlannedWork, { home }: Replica): boolean {
@@ -119,13 +132,11 @@ function blockSteps(
         const forwarded = plan.breach === 'stampForwarded' && !isLeader(world, s, i)
         for (const { write, revision } of propose) {
           const by = forwarded ? world.shards[s]!.term : agent.term
-          next = append(context, next, s, {
-            kind: 'write',
-            term: by,
-            write,
-            ...plan.writes[write]!,
-            stamp: revision,
-          })
+          const entry =
+            write === ABSORB
+              ? absorbEntry(context, world, by, revision)
+              : ({ kind: 'write', term: by, write, ...plan.writes[write]!, stamp: revision } as const)
+          next = append(context, next, s, entry)
         }
         return next
       },
@@ -149,7 +160,7 @@ export function readSteps(context: Context, world: World, emit: Emit): void {
 }
 
 const shardsOf = (context: Context, world: World, r: number): readonly number[] =>
-  context.plan.oldMap ? [0] : ownersOf(context, world, r)
+  context.plan.oldMap ? [(context.plan.merge?.right ?? 1) - 1] : ownersOf(context, world, r)
 
 const ownersOf = (context: Context, world: World, r: number): readonly number[] =>
   [...new Set(context.plan.reads[r]!.keys.map(key => ownerOf(world, key)))].sort((p, q) => p - q)

@@ -28,6 +28,10 @@ export interface Configuration {
   /** Commands that a deposed leader had not proposed are routed again. */
   readonly handBack: boolean
   readonly coordinatorCrash: boolean
+  /** Shards ask what became of a transaction only after its coordinator has died, not at any time. */
+  readonly patientShards: boolean
+  /** Steps that happen as soon as they can, which keeps a configuration with many ingredients small. */
+  readonly prompt: readonly Prompt[]
   /** The newest revision that was handed out is compacted, at any time. */
   readonly compact: boolean
   /** Replicas of the watcher's node that are replaced by a snapshot. */
@@ -40,6 +44,8 @@ export interface Configuration {
    * group has the next number.
    */
   readonly splits: readonly PlannedSplit[]
+  /** Begins when all splits are done. */
+  readonly merge: { readonly left: number; readonly right: number } | null
   /** Times that each is proposed: whoever orders it says it again when there is no answer. */
   readonly splitCopies: number
   /**
@@ -47,7 +53,7 @@ export interface Configuration {
    * that it prepares nothing older any more. And the primary's leader brings records to their end that nobody else ends.
    */
   readonly successors: boolean
-  /** Reads are routed by the map of the beginning, to the first shard. */
+  /** Reads are routed by the map of the beginning: to the first shard, or to the one that is absorbed. */
   readonly oldMap: boolean
   /** Begins in dense mode with the first shard alone, and switches. */
   readonly dense: boolean
@@ -58,6 +64,15 @@ export interface Configuration {
   /** A mistake of the node that calls the rules. */
   readonly breach: Breach | null
 }
+
+/**
+ * - oracle: it answers. The answer may still arrive late.
+ * - answers: the oracle's answers arrive.
+ * - leaders: current leaders apply what is committed. Deposed ones still lag.
+ * - promises: leaders resolve what they were asked to, and the watcher hears of it.
+ * - replicas: the watcher's replicas apply what is committed.
+ */
+export type Prompt = 'oracle' | 'answers' | 'leaders' | 'promises' | 'replicas'
 
 export interface PlannedRead {
   /** snapshot: at the oracle's current revision. follower: the same, from a follower's state. */
@@ -122,6 +137,11 @@ export type Breach =
   | 'splitNotNoted'
   | 'farRangeNotChecked'
   | 'farIndexNotAwaited'
+  | 'frozenWritten'
+  | 'freezeNotCounted'
+  | 'absorbedWithoutRevision'
+  | 'heirsOfAbsorbedNotAwaited'
+  | 'homeStaysElsewhere'
 
 const NOTHING: Omit<Configuration, 'name'> = {
   writes: [],
@@ -139,11 +159,14 @@ const NOTHING: Omit<Configuration, 'name'> = {
   tails: false,
   handBack: false,
   coordinatorCrash: false,
+  patientShards: false,
+  prompt: [],
   compact: false,
   snapshots: 0,
   prepareCopies: 1,
   endCopies: 1,
   splits: [],
+  merge: null,
   splitCopies: 1,
   successors: false,
   oldMap: false,

@@ -1,4 +1,4 @@
-import { Interner } from './interner.js'
+import { Interner, type Interned } from './interner.js'
 
 /** What may happen next. `to` is the state after it, or what it violates. */
 export interface Step<State> {
@@ -18,6 +18,8 @@ export class Violated {
 export interface Model<State extends object> {
   readonly initial: State
   readonly next: (state: State) => readonly Step<State>[]
+  /** States with equal essences have the same future, and count as one. Absent: the whole state counts. */
+  readonly essence?: (state: State) => object
   /** Judges a state in which nothing more can happen. */
   readonly atEnd: (state: State) => Violated | null
 }
@@ -32,13 +34,19 @@ export interface Explored {
   readonly violation: { readonly what: string; readonly trace: readonly string[] } | null
 }
 
+/** `value` is the essence of the state. */
+interface Visited<State> extends Interned {
+  readonly state: State
+  readonly number: number
+}
+
 /**
  * Breadth first over every state that can be reached, so the first violation has a shortest trace. Only keys and
  * parents of visited states are kept, and the states of two levels; a trace is found by walking it again.
  */
 export function explore<State extends object>(model: Model<State>, statesMax: number): Explored {
   const interner = new Interner()
-  const visited = new Map<number, number>()
+  const visited = new Set<number>()
   const parents: number[] = []
   const ordinals: number[] = []
   let steps = 0
@@ -47,19 +55,20 @@ export function explore<State extends object>(model: Model<State>, statesMax: nu
     const violation = { what, trace: label === null ? trace : [...trace, label] }
     return { states: parents.length, steps, depth, complete: false, violation }
   }
-  const visit = (state: State, parent: number, ordinal: number): number | null => {
-    const id = interner.id(state)
+  const visit = (state: State, ordinal: number, parent?: Visited<State>): Visited<State> | null => {
+    const value = model.essence?.(state) ?? state
+    const id = interner.id(value, parent)
     if (visited.has(id)) return null
-    visited.set(id, parents.length)
-    parents.push(parent)
+    visited.add(id)
+    parents.push(parent?.number ?? -1)
     ordinals.push(ordinal)
-    return parents.length - 1
+    return { state, number: parents.length - 1, value, id }
   }
-  visit(model.initial, -1, -1)
-  let level: { readonly state: State; readonly number: number }[] = [{ state: model.initial, number: 0 }]
+  let level = [visit(model.initial, -1)!]
   for (let depth = 0; ; depth++) {
     const deeper: typeof level = []
-    for (const { state, number } of level) {
+    for (const from of level) {
+      const { state, number } = from
       const next = model.next(state)
       if (next.length === 0) {
         const verdict = model.atEnd(state)
@@ -68,8 +77,8 @@ export function explore<State extends object>(model: Model<State>, statesMax: nu
       for (const [ordinal, { label, to }] of next.entries()) {
         steps++
         if (to instanceof Violated) return found(to.what, number, label, depth + 1)
-        const fresh = visit(to, number, ordinal)
-        if (fresh !== null) deeper.push({ state: to, number: fresh })
+        const fresh = visit(to, ordinal, from)
+        if (fresh !== null) deeper.push(fresh)
       }
       if (parents.length > statesMax)
         return { states: parents.length, steps, depth, complete: false, violation: null }

@@ -12,7 +12,10 @@ import {
 
 const BOTH = transaction(['a', 'x'])
 
-/** Explored to the end by `npm run model`: up to some hundred thousand states each. */
+/**
+ * Explored to the end by `npm run model`: up to some hundred thousand states each. The delays that `prompt` and
+ * `patientShards` take out of the largest are explored in those with fewer ingredients.
+ */
 export const LARGE: readonly Configuration[] = [
   configuration('a lease with a key elsewhere, a key is attached there, it ends, a snapshot', {
     attached: ['x'],
@@ -94,13 +97,6 @@ export const LARGE: readonly Configuration[] = [
     endCopies: 2,
     terms: [1, 2],
   }),
-]
-
-/**
- * Too large to be explored to the end: `npm run model -- --vast` looks at the shortest ways into them, which proves nothing.
- * What is in each of them together is closed in smaller groups above and in `configurations.ts`.
- */
-export const VAST: readonly Configuration[] = [
   configuration('a session’s write elsewhere, sent twice, its lease ends', {
     writes: [END_LEASE],
     transactions: [sessionWriteOver('x'), sessionWriteOver('x')],
@@ -108,10 +104,14 @@ export const VAST: readonly Configuration[] = [
   configuration('a session’s write elsewhere, sent twice, coordinators die', {
     transactions: [sessionWriteOver('x'), sessionWriteOver('x')],
     coordinatorCrash: true,
+    patientShards: true,
+    prompt: ['oracle', 'leaders'],
   }),
   configuration('a lease with a key elsewhere, it ends, coordinators die', {
     transactions: [attachOver('x'), END_LEASE_OVER],
     coordinatorCrash: true,
+    patientShards: true,
+    prompt: ['oracle'],
   }),
   configuration('a lease with a key elsewhere, a key is attached there, it ends, deposed leaders', {
     attached: ['x'],
@@ -122,6 +122,7 @@ export const VAST: readonly Configuration[] = [
     shards: 3,
     writes: ['a', 'c', 'x'],
     watch: true,
+    prompt: ['oracle', 'leaders', 'promises'],
   }),
   configuration('a transaction, a split, its coordinator dies', {
     transactions: [transaction(['c', 'x'])],
@@ -133,18 +134,21 @@ export const VAST: readonly Configuration[] = [
     reads: [snapshot('a', 'x')],
     oracleFailover: true,
     terms: [2, 1],
+    prompt: ['oracle', 'answers', 'leaders'],
   }),
   configuration('three writes, a watcher, oracle failover, a deposed leader', {
     writes: ['a', 'a', 'x'],
     watch: true,
     oracleFailover: true,
     terms: [2, 1],
+    prompt: ['oracle', 'leaders', 'promises', 'replicas'],
   }),
   configuration('two writes, reads at a follower, tails that are lost', {
     writes: ['a', 'a'],
     reads: [follower('a')],
     tails: true,
     terms: [3, 1],
+    prompt: ['oracle', 'leaders', 'promises', 'replicas'],
   }),
   configuration('a transaction, a write, a snapshot, coordinator dies, oracle failover', {
     transactions: [BOTH],
@@ -152,6 +156,8 @@ export const VAST: readonly Configuration[] = [
     reads: [snapshot('a', 'x')],
     coordinatorCrash: true,
     oracleFailover: true,
+    patientShards: true,
+    prompt: ['oracle', 'leaders', 'promises'],
   }),
   configuration('a transaction, its coordinator dies, everything comes twice, deposed leaders', {
     transactions: [BOTH],
@@ -159,16 +165,20 @@ export const VAST: readonly Configuration[] = [
     prepareCopies: 2,
     endCopies: 2,
     terms: [2, 2],
+    prompt: ['oracle', 'leaders'],
   }),
   configuration('two transactions, their coordinators die', {
     transactions: [BOTH, BOTH],
     coordinatorCrash: true,
+    patientShards: true,
+    prompt: ['oracle', 'leaders'],
   }),
   configuration('two transactions, a write, a snapshot', {
     transactions: [BOTH, BOTH],
     writes: ['a'],
     reads: [snapshot('a', 'x')],
     mustFinish: true,
+    prompt: ['oracle', 'answers', 'leaders', 'promises'],
   }),
   configuration('a transaction, two writes, a watcher that trusts its log, a deposed leader', {
     transactions: [BOTH],
@@ -176,18 +186,26 @@ export const VAST: readonly Configuration[] = [
     watch: true,
     watchByLog: true,
     terms: [2, 1],
+    prompt: ['oracle', 'answers', 'leaders', 'promises'],
   }),
   configuration('two transactions, a write, a watcher that trusts its log', {
     transactions: [BOTH, BOTH],
     writes: ['c'],
     watch: true,
     watchByLog: true,
+    prompt: ['oracle', 'answers', 'leaders', 'promises', 'replicas'],
   }),
-  configuration('two writes, a split, a watcher', { writes: ['c', 'x'], watch: true, splits: [split('b')] }),
+  configuration('two writes, a split, a watcher', {
+    writes: ['c', 'x'],
+    watch: true,
+    splits: [split('b')],
+    prompt: ['oracle', 'leaders'],
+  }),
   configuration('three writes on both sides, a split, a watcher', {
     writes: ['a', 'c', 'x'],
     watch: true,
     splits: [split('b')],
+    prompt: ['oracle', 'leaders', 'promises', 'replicas'],
   }),
   configuration('a transaction, a write, a split, a watcher, its coordinator dies', {
     transactions: [transaction(['c', 'x'])],
@@ -195,22 +213,28 @@ export const VAST: readonly Configuration[] = [
     watch: true,
     splits: [split('b')],
     coordinatorCrash: true,
+    patientShards: true,
+    prompt: ['oracle', 'leaders', 'promises', 'replicas'],
   }),
   configuration('dense mode ends, three writes, a dense read, a deposed leader', {
     writes: ['a', 'a', 'x'],
     reads: [{ kind: 'dense', keys: ['a'] }],
     dense: true,
     terms: [2, 1],
+    prompt: ['oracle', 'leaders'],
   }),
   configuration('two writes, one on each half, a split, a watcher', {
     writes: ['c', 'a'],
     watch: true,
     splits: [split('b')],
+    prompt: ['oracle', 'leaders'],
   }),
   configuration('a transaction, a watcher, its coordinator dies', {
     transactions: [BOTH],
     watch: true,
     coordinatorCrash: true,
+    patientShards: true,
+    prompt: ['oracle'],
   }),
   configuration('a transaction, a write, a watcher that trusts its log, a deposed leader', {
     transactions: [BOTH],
@@ -218,5 +242,6 @@ export const VAST: readonly Configuration[] = [
     watch: true,
     watchByLog: true,
     terms: [2, 1],
+    prompt: ['oracle', 'leaders'],
   }),
 ]

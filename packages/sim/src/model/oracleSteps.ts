@@ -50,6 +50,15 @@ export function askStaleOracles(
   return found
 }
 
+export function oracleAnswerSteps(context: Context, world: World, emit: Emit): void {
+  for (const [at, agent] of world.oracle.agents.entries())
+    if (agent.waiting.length > 0)
+      emit(`oracle ${agent.term} answers`, () => {
+        const next = settle(context, world, at)
+        return next.oracle.agents[at] === agent ? null : next
+      })
+}
+
 export function oracleSteps(context: Context, world: World, emit: Emit): void {
   const { rules, plan } = context
   const { oracle } = world
@@ -62,11 +71,6 @@ export function oracleSteps(context: Context, world: World, emit: Emit): void {
       emit(`${name} starts a round`, () => change(rules.oracleRoundStarts(agent, 1)))
     if (proofs.some(({ kind }) => kind === 'underWay'))
       emit(`${name}'s round succeeds`, () => change(rules.oracleRoundSucceeds(agent, 1)))
-    if (agent.waiting.length > 0)
-      emit(`${name} answers`, () => {
-        const next = settle(context, world, at)
-        return next.oracle.agents[at] === agent ? null : next
-      })
     const behind = oracle.committed !== null && (agent.ceiling ?? 0) < oracle.committed
     if (plan.slowCeiling && behind && agent.handedOut !== null)
       emit(`${name} applies ceiling ${oracle.committed}`, () =>

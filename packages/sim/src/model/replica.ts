@@ -1,5 +1,6 @@
 import {
   EMPTY,
+  rangesFrom,
   type GroupId,
   type KeyRange,
   type Revision,
@@ -49,8 +50,18 @@ export type Entry =
   | End
   | { readonly kind: 'forget'; readonly term: Term; readonly id: TransactionId }
   | Split
+  | { readonly kind: 'freeze'; readonly term: Term }
+  | Absorb
   | { readonly kind: 'switch'; readonly term: Term }
   | { readonly kind: 'compact'; readonly term: Term; readonly revision: Revision }
+
+export interface Absorb {
+  readonly kind: 'absorb'
+  readonly term: Term
+  readonly stamp: Revision
+  /** As it was frozen, which is the same on all nodes. */
+  readonly right: Replica
+}
 
 export interface Split {
   readonly kind: 'split'
@@ -178,6 +189,15 @@ export function applyEntry(
       const half = { ...replica, range, epoch: entry.epoch, transactions: left, home, attached }
       return { replica: half, applied: NOTHING }
     }
+    case 'freeze': {
+      const transactions = rules.freeze(replica.transactions) ?? replica.transactions
+      return { replica: { ...replica, transactions }, applied: NOTHING }
+    }
+    case 'absorb':
+      return {
+        replica: rules.mayAbsorb(replica.transactions) ? merged(breach, replica, entry.right) : replica,
+        applied: NOTHING,
+      }
     case 'compact':
       return {
         replica: { ...replica, compacted: Math.max(replica.compacted, entry.revision) },
@@ -188,6 +208,23 @@ export function applyEntry(
         replica: { ...replica, mode: rules.endDenseMode(replica.mode, replica.highest) },
         applied: NOTHING,
       }
+  }
+}
+
+function merged(breach: Breach | null, left: Replica, right: Replica): Replica {
+  const { end } = right.range
+  const { home } = left
+  return {
+    ...left,
+    range: { start: left.range.start, end },
+    epoch: Math.max(left.epoch, right.epoch) + 1,
+    written: KEYS.map((key, i) => (holds(right.range, key) ? right : left).written[i]!),
+    highest: Math.max(left.highest, right.highest),
+    home:
+      home === null || breach === 'homeStaysElsewhere'
+        ? home
+        : { ...home, elsewhere: rangesFrom(home.elsewhere, end) },
+    attached: [...left.attached, ...right.attached],
   }
 }
 
@@ -211,6 +248,7 @@ function applyWrite(rules: Rules, breach: Breach | null, replica: Replica, entry
   const { range, home, transactions } = replica
   const misses = work === 'session' && home === null && breach !== 'sequenceAtAnyShard'
   if (misses || (key !== null && !holds(range, key))) return { replica, applied: MOVED }
+  if (transactions.frozen === true && breach !== 'frozenWritten') return { replica, applied: MOVED }
   const ranges = key === null ? [range] : [POINTS[key]]
   const behind = [...rules.locksOn(transactions, ranges), ...waitsFor(rules, breach, transactions, work)].map(
     ({ id }) => id,

@@ -2,17 +2,19 @@ import { InvariantError } from '@kvorum/model'
 import { applySteps } from './applySteps.js'
 import { answerSteps, readSteps, writeSteps } from './clientSteps.js'
 import { compactSteps } from './compactSteps.js'
-import type { Configuration } from './configuration.js'
+import type { Configuration, Prompt } from './configuration.js'
+import { essenceOf } from './essence.js'
 import { Violated, type Model, type Step } from './explore.js'
 import { farSteps } from './farWatch.js'
-import { oracleSteps, type Emit } from './oracleSteps.js'
+import { oracleAnswerSteps, oracleSteps, type Emit } from './oracleSteps.js'
 import { PropertyError } from './properties.js'
 import type { Context, Rules } from './rules.js'
 import { shardSteps } from './shardSteps.js'
 import { switchSteps } from './switchSteps.js'
 import { transactionSteps } from './transactionSteps.js'
-import { settleSteps, watchSteps } from './watchSteps.js'
+import { hearSteps, replicaSteps, settleSteps, watchSteps } from './watchSteps.js'
 import { initialWorld, type World } from './world.js'
+import { mergeSteps } from './mergeSteps.js'
 
 /**
  * The revision protocol of several shards, as everything that may happen next in one small world. The steps call the
@@ -23,14 +25,19 @@ import { initialWorld, type World } from './world.js'
  */
 export function revisionModel(rules: Rules, plan: Configuration): Model<World> {
   const context: Context = { rules, plan }
+  const prompt = plan.prompt.flatMap(kind => PROMPT_STEPS[kind])
   return {
     initial: initialWorld(rules, plan),
-    next: world => stepsOf(context, world),
+    next: world => stepsOf(context, world, STEPS).map(step => hurried(context, step, prompt)),
+    essence: world => essenceOf(plan, world),
     atEnd: world => judgeEnd(plan, world),
   }
 }
 
-const STEPS = [
+type Steps = (context: Context, world: World, emit: Emit) => void
+
+const STEPS: readonly Steps[] = [
+  oracleAnswerSteps,
   oracleSteps,
   answerSteps,
   writeSteps,
@@ -39,19 +46,39 @@ const STEPS = [
   applySteps,
   settleSteps,
   transactionSteps,
+  hearSteps,
+  replicaSteps,
   watchSteps,
   farSteps,
   switchSteps,
   compactSteps,
-] as const
+  mergeSteps,
+]
 
-function stepsOf(context: Context, world: World): Step<World>[] {
+const PROMPT_STEPS: Readonly<Record<Prompt, readonly Steps[]>> = {
+  oracle: [oracleAnswerSteps],
+  answers: [answerSteps],
+  leaders: [(context, world, emit) => applySteps(context, world, emit, false)],
+  promises: [settleSteps, hearSteps],
+  replicas: [replicaSteps],
+}
+
+/** A step, followed by all prompt steps that it makes possible. */
+function hurried(context: Context, step: Step<World>, prompt: readonly Steps[]): Step<World> {
+  if (step.to instanceof Violated) return step
+  const [next] = stepsOf(context, step.to, prompt)
+  return next === undefined
+    ? step
+    : hurried(context, { label: `${step.label}; ${next.label}`, to: next.to }, prompt)
+}
+
+function stepsOf(context: Context, world: World, kinds: readonly Steps[]): Step<World>[] {
   const steps: Step<World>[] = []
   const emit: Emit = (label, act) => {
     const to = attempt(act)
     if (to !== null) steps.push({ label, to })
   }
-  for (const add of STEPS) {
+  for (const add of kinds) {
     const broken = attempt(() => {
       add(context, world, emit)
       return null

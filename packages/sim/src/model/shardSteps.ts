@@ -49,10 +49,30 @@ function commitNext(context: Context, world: World, s: number): World {
   const judged = judge(context, world, shard, entry, applied)
   const committed = { ...judged.shards[s]!, end: applied.replica, committed: shard.committed + 1 }
   const next = setShard(judged, s, committed)
+  if (entry.kind === 'absorb' && applied.replica !== shard.end)
+    return absorbed(context, next, applied.replica)
   if (entry.kind !== 'split' || !splits(shard.end, entry)) return next
   const right = rightHalf(context.rules, shard.end, entry)
   return { ...next, shards: [...next.shards, newShard(context.rules, entry.heir, right, right.highest)] }
 }
+
+/** The keys of the right shard belong to `merged` from now on. Its leaders do not know that. */
+function absorbed({ plan }: Context, world: World, merged: Replica): World {
+  const r = plan.merge!.right - 1
+  const right = world.shards[r]!
+  // All that was written to them, or is decided, has come along.
+  tellAll({ ...world, shards: [right] }, { ...merged, range: right.end.range }, Infinity)
+  const { start } = right.end.range
+  return setShard(world, r, { ...right, end: { ...right.end, range: { start, end: start } } })
+}
+
+/** `stamp`: from the oracle, as for a write. */
+export const absorbEntry = ({ plan }: Context, world: World, term: number, stamp: number): Entry => ({
+  kind: 'absorb',
+  term,
+  stamp,
+  right: world.shards[plan.merge!.right - 1]!.end,
+})
 
 const cache = new WeakMap<Context, WeakMap<Replica, Map<Entry, AppliedEntry>>>()
 

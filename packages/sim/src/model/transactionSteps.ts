@@ -16,6 +16,7 @@ import { wouldWait } from './replica.js'
 import type { Context, Rules } from './rules.js'
 import { append, isLeader, nameOf, openLeaderOf, setAgent } from './shardSteps.js'
 import {
+  isAbsorbed,
   ownerOf,
   replaceAt,
   without,
@@ -177,7 +178,7 @@ export function transactionSteps(context: Context, world: World, emit: Emit): vo
     }
     for (const m of op.messages.keys()) deliverSteps(context, world, t, m, emit)
     orphanSteps(context, world, t, emit)
-    if (plan.successors) finishSteps(context, world, t, emit)
+    if (plan.successors || world.shards.some(isAbsorbed)) finishSteps(context, world, t, emit)
   }
 }
 
@@ -274,6 +275,7 @@ function deliverSteps(context: Context, world: World, t: number, m: number, emit
   const op = world.transactions[t]!
   const message = op.messages[m]!
   const s = shardOf(world, message.group)
+  if (isAbsorbed(world.shards[s]!)) return absorbedAnswers(context, world, t, m, emit)
   for (const [i, agent] of world.shards[s]!.agents.entries()) {
     if (!agent.leader.open || !isLeader(world, s, i)) continue
     const { term, leader } = agent
@@ -316,6 +318,40 @@ function deliverSteps(context: Context, world: World, t: number, m: number, emit
   }
 }
 
+/** The sender answers in place of a shard that is gone. It hears of no heirs, so it waits until all shards have resolved a commit. */
+function absorbedAnswers(context: Context, world: World, t: number, m: number, emit: Emit): void {
+  const op = world.transactions[t]!
+  const message = op.messages[m]!
+  const { group } = message
+  const isCommit = message.kind === 'end' && message.outcome.kind === 'commit'
+  const isHeld = world.shards.some(({ end }) => context.rules.isPrepared(end.transactions, idOf(t)))
+  if (isCommit && isHeld && context.plan.breach !== 'heirsOfAbsorbedNotAwaited') return
+  emit(`transaction ${t + 1}: ${message.kind} finds shard ${group} absorbed`, () => {
+    const taken = setOp(world, t, { ...op, messages: without(op.messages, m) })
+    if (message.kind === 'forget') return taken
+    if (message.kind === 'end' && op.coordinator === null)
+      return tellFinisher(taken, t, group, [], message.outcome)
+    return tellCoordinator(context, taken, t, (rules, coordinator) => {
+      if (message.kind === 'prepare') return rules.giveUp(coordinator)
+      return message.kind === 'end'
+        ? rules.endArrived(coordinator, group, [])
+        : rules.recordArrived(coordinator, null, [])
+    })
+  })
+}
+
+/** A primary that is gone has no record and never writes one: a transaction that was not decided is aborted. */
+function toldNoRecord(context: Context, world: World, t: number, asker: GroupId): World {
+  const op = world.transactions[t]!
+  return tellAsker(
+    context,
+    setOp(world, t, { ...op, decision: op.decision ?? { kind: 'abort' } }),
+    t,
+    asker,
+    null,
+  )
+}
+
 function proposeEnd(
   context: Context,
   world: World,
@@ -339,7 +375,8 @@ function proposeEnd(
 function orphanSteps(context: Context, world: World, t: number, emit: Emit): void {
   const { rules, plan } = context
   const op = world.transactions[t]!
-  if (!plan.coordinatorCrash || (plan.successors && op.stage !== 'crashed')) return
+  const isPatient = (plan.successors || plan.patientShards) && !world.shards.some(isAbsorbed)
+  if (!plan.coordinatorCrash || (isPatient && op.stage !== 'crashed')) return
   for (const [s, shard] of world.shards.entries()) {
     const i = openLeaderOf(world, s)
     if (i < 0) continue
@@ -355,7 +392,9 @@ function orphanSteps(context: Context, world: World, t: number, emit: Emit): voi
     const asked = setOp(world, t, { ...op, orphans })
     const label = `transaction ${t + 1}: shard ${s + 1} asks the primary what became of it`
     const record = rules.recordOf(world.shards[p]!.agents[j]!.replica.transactions, idOf(t))
-    if (plan.breach === 'orphanToldAbort' && record === undefined)
+    if (isAbsorbed(world.shards[p]!))
+      emit(`${label}, which is gone`, () => toldNoRecord(context, asked, t, shard.group))
+    else if (plan.breach === 'orphanToldAbort' && record === undefined)
       emit(`${label}, which has no record`, () =>
         tellAsker(context, asked, t, shard.group, { kind: 'abort' }),
       )

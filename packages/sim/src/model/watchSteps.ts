@@ -66,10 +66,10 @@ function promised(
   return { ...world, watch: { ...watch, inbox } }
 }
 
-export function watchSteps(context: Context, world: World, emit: Emit): void {
+export function hearSteps(context: Context, world: World, emit: Emit): void {
   const { watch } = world
   if (watch === null) return
-  const { rules, plan } = context
+  const { rules } = context
   for (const [m, { group, promised: what }] of watch.inbox.entries()) {
     const stream = streamOf(watch, group)
     if (stream === undefined) continue
@@ -82,9 +82,18 @@ export function watchSteps(context: Context, world: World, emit: Emit): void {
       }),
     )
   }
-  for (const { group, applied } of watch.replicas)
+}
+
+export function replicaSteps(context: Context, world: World, emit: Emit): void {
+  for (const { group, applied } of world.watch?.replicas ?? [])
     if (applied < shardOfGroup(world, group).committed)
       emit(`the watcher's replica of group ${group} applies`, () => applyAtWatcher(context, world, group))
+}
+
+export function watchSteps(context: Context, world: World, emit: Emit): void {
+  const { watch } = world
+  if (watch === null) return
+  const { rules, plan } = context
   if (plan.snapshots > 0) snapshotSteps(context, world, watch, emit)
   if (!plan.watch) return
   if (watch.stranded) return

@@ -1,5 +1,6 @@
 import {
   groupId,
+  isEmptyRange,
   type GroupId,
   type Revision,
   type Term,
@@ -170,6 +171,8 @@ export interface World {
   /** Left to happen: proposals of each split, the end of dense mode. */
   readonly splits: readonly number[]
   readonly switches: number
+  /** How far the merge is; a step that is refused, or lost with its leader, is not repeated. */
+  readonly merge: 'new' | 'freezing' | 'absorbing'
   readonly snapshots: number
 }
 
@@ -183,6 +186,12 @@ export const replicaOf = ({ replicas }: WatchWorld, group: GroupId): Replica =>
 /** Where a key lives by the newest state of the shards. */
 export const ownerOf = (world: World, key: Key): number =>
   world.shards.findIndex(({ end }) => holds(end.range, key))
+
+/** The number under which the entry that absorbs a shard waits for its revision, among the writes. */
+export const ABSORB = 99
+
+/** Such a shard keeps its place in the list, without keys. */
+export const isAbsorbed = ({ end }: Shard): boolean => isEmptyRange(end.range)
 
 export const replaceAt = <Item>(items: readonly Item[], at: number, item: Item): readonly Item[] =>
   items.map((other, i) => (i === at ? item : other))
@@ -230,6 +239,7 @@ export function initialWorld(rules: Rules, configuration: Configuration): World 
     compaction: null,
     splits: configuration.splits.map(() => configuration.splitCopies),
     switches: dense ? 1 : 0,
+    merge: 'new',
     snapshots: configuration.snapshots,
   }
 }

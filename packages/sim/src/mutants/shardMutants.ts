@@ -1,4 +1,5 @@
 import { BY_ITSELF, type Mutant, type Patch } from './mutant.js'
+import { MERGE_MUTANTS } from './mergeMutants.js'
 
 const RULES = 'placement/dist/revisions'
 
@@ -149,28 +150,19 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     id: 'M46',
     title: 'a block of revisions is kept for later writes',
     file: 'node/dist/revisions/leaderRevisions.js',
-    text: "const request = { kind: 'oracle', ask: { kind: 'alloc', count: ask.count } };",
+    text: 'group.stamping.askedAt = turn.now;',
     replacement: `const { spare } = group.stamping;
-    if (spare?.term === ask.term && spare.count >= ask.count && spare.first > group.revisions.floor) {
-        const body = encodeReply({ kind: 'block', first: spare.first, count: spare.count });
-        const header = { revision: spare.first, term: oracleTerm(turn.state) };
-        revisionsArrived(turn, group.id, ask, { ok: true, value: { header, body } });
-        return;
-    }
-    const request = { kind: 'oracle', ask: { kind: 'alloc', count: ask.count + 8 } };`,
-    also: [
-      {
-        file: 'node/dist/revisions/leaderRevisions.js',
-        text: 'const { first, count } = reply;',
-        replacement: `const { first } = reply;
-    const { count } = asked;
-    group.stamping.spare = { term: asked.term, first: first + count, count: reply.count - count };`,
-      },
-    ],
+    group.stamping.spare = undefined;
+    if (spare?.term === ask.term && ask.count <= 8 && spare.first > group.revisions.floor)
+        return revisionsArrived(turn, group.id, ask, spare.first);
+    return turn.state.asks.waiting.push({ count: ask.count + 8, done: (later, first) => {
+        if (first !== null) group.stamping.spare = { term: ask.term, first: first + ask.count };
+        revisionsArrived(later, group.id, ask, first);
+    } });`,
     profile: 'shards',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [4],
+    seeds: [2],
     breaks: 'I39',
   },
   {
@@ -224,4 +216,25 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     draw: 11,
     seeds: [22],
   },
+  {
+    id: 'M65',
+    title: 'evening out does not look at zones',
+    file: 'placement/dist/balance/evening.js',
+    text: 'if (crowdIn(to.node.zone, zones) > crowd)',
+    replacement: 'if (false)',
+    profile: 'moves',
+    draw: 12,
+    seeds: [4],
+  },
+  {
+    id: 'M66',
+    title: "the meta group's voters stay in one zone",
+    file: 'node/dist/members/membershipPlan.js',
+    text: 'places < Infinity ? unevenVoter(',
+    replacement: 'false ? unevenVoter(',
+    profile: 'moves',
+    draw: 12,
+    seeds: [10],
+  },
+  ...MERGE_MUTANTS,
 ]

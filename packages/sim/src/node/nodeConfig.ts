@@ -36,6 +36,8 @@ export interface NodeConfig {
   /** Entries of each group handed to it from its recovered log; the others are read from the disk. */
   readonly recoveredEntriesMax: number
   readonly balance: BalanceOptions | null
+  /** '': it is in none. */
+  readonly zone: string
   /** What its release knows, which changes with an upgrade. */
   level: Level
 }
@@ -64,6 +66,7 @@ export const nodeOptions = (config: NodeConfig, seed: number, addresses: Address
   peerUrls: addresses.movedTo(config.station),
   serverVersion: '3.6.0',
   level: config.level,
+  zone: config.zone,
   seed,
   electionTimeoutMs: config.electionTimeoutMs,
   heartbeatMs: config.heartbeatMs,

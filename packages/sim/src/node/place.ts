@@ -136,7 +136,7 @@ export function groupsThatFailClosed(
   { groups, groupsInDoubt }: Recovered & { readonly kind: 'recovered' },
   shards: readonly { readonly group: GroupId }[],
 ): readonly GroupId[] {
-  const all = [META_GROUP, ...shards.map(({ group }) => group)]
+  const all = [...new Set([META_GROUP, ...[...shards, ...groups].map(({ group }) => group)])]
   const known = new Map(groups.map(({ group, corrupt }) => [group, corrupt]))
   return all.filter(id => (known.has(id) ? known.get(id) !== null : groupsInDoubt))
 }

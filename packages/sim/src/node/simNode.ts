@@ -168,7 +168,7 @@ export class SimNode {
 
   /** What the state store holds, by its rows. */
   storedStates(): Map<GroupId, StoredState> {
-    const groups = this.world.observer.truths.all
+    const groups = this.world.observer.truths.ever
     return new Map(groups.map(({ group, range }) => [group, storedState(this.engine, group, range)]))
   }
 
@@ -225,6 +225,12 @@ export class SimNode {
     this.wiped = true
   }
 
+  /** The machine is switched off, and nobody restarts it. */
+  scrap(): void {
+    this.crash(false)
+    this.status = 'failed'
+  }
+
   /** Its process ended for good, and somebody starts it all the same. */
   revive(): void {
     if (this.status !== 'failed') return
@@ -241,7 +247,8 @@ export class SimNode {
     if (!this.paused) return
     this.paused = false
     if (this.state === null) return
-    if (this.random.chance(0.5)) this.#takeTurn([])
+    if (this.random.chance(0.5))
+      this.world.observer.resumed(this.state, this.clock.monotonic(), this.#inbox, () => this.#takeTurn([]))
     if (this.status === 'up') this.#plan(1)
   }
 
@@ -310,17 +317,7 @@ export class SimNode {
     const { schedule, observer } = this.world
     const state = this.state!
     const view = this.#view!
-    let orders: Orders
-    try {
-      orders = take({ now: this.clock.monotonic(), wall: this.clock.wall(), inputs })
-    } catch (error) {
-      if (this.damaged) {
-        this.#note('error', `ended: ${String(error)}`)
-        this.#end('failed')
-        return
-      }
-      throw error
-    }
+    const orders = take({ now: this.clock.monotonic(), wall: this.clock.wall(), inputs })
     this.#busyUntil = schedule.now + 10 + 2 * inputs.length
     for (const note of orders.notes) {
       this.world.noted(note)
@@ -360,11 +357,13 @@ export class SimNode {
     this.#cover = null
     const queue = this.#queue!
     const jobs = this.#jobs!
+    const begun = schedule.now
     queue.add(() =>
       jobs.append(order, written => {
         if (written && queue.durable) observer.persisted(view, order)
         if (written) for (const { to, parcels } of then) this.#transport?.send(to, parcels as Parcel[])
-        this.put(written ? { kind: 'persisted' } : { kind: 'persistRefused' })
+        const tookMs = (schedule.now - begun) / MILLISECOND
+        this.put(written ? { kind: 'persisted', tookMs } : { kind: 'persistRefused' })
         this.#cover ??= schedule.after(COVER_AFTER, 'cover', () => {
           this.#cover = null
           queue.add(() => jobs.cover())

@@ -4,13 +4,13 @@ import type { Observer } from '../cluster/observer.js'
 /** Who is told what nodes do. An observer judges it, too. */
 export type Witness = Pick<
   Observer,
-  'begin' | 'ended' | 'persisted' | 'afterTurn' | 'storeSynced' | 'mark'
+  'begin' | 'ended' | 'persisted' | 'afterTurn' | 'storeSynced' | 'mark' | 'resumed'
 > & {
   readonly invariants: Pick<Observer['invariants'], 'observe'>
   readonly members: { isRemoved(node: NodeId): boolean }
   /** Whose state is to be read from the disks for it. */
   readonly truths: {
-    readonly all: readonly { readonly group: GroupId; readonly range: KeyRange | null }[]
+    readonly ever: readonly { readonly group: GroupId; readonly range: KeyRange | null }[]
   }
 }
 
@@ -23,8 +23,9 @@ export const NO_WITNESS: Witness = {
   persisted: nothing,
   afterTurn: nothing,
   storeSynced: nothing,
+  resumed: (_state, _now, _unread, runTimers) => runTimers(),
   mark: ({ index, term }) => ({ index, term }) as ReturnType<Observer['mark']>,
   invariants: { observe: nothing },
   members: { isRemoved: () => false },
-  truths: { all: [] },
+  truths: { ever: [] },
 }

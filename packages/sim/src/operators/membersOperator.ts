@@ -308,6 +308,7 @@ export class MembersOperator {
     this.#cluster.coverage.mark('wiped')
     machine.crash(true)
     machine.wipe()
+    this.#cluster.faults.mark('wiped disk')
     this.#later(SECOND, () => machine.start())
     const remove = (): void =>
       this.#removeFor(node, outcome => {

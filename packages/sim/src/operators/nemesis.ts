@@ -1,19 +1,24 @@
 import { META_GROUP } from '@kvorum/model'
-import { recover, type MemoryDisk } from '@kvorum/storage'
 import type { Cluster } from '../cluster/cluster.js'
 import { awaken } from '../demands/awakening.js'
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND, type Micros } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
-import { drawCuts, type Cut, type Station } from '../network/partition.js'
+import { drawCuts, type Cut, type PartitionKind, type Station } from '../network/partition.js'
 import type { SimNode } from '../node/simNode.js'
+import type { Strike } from '../plan/plan.js'
 import type { Recurring } from '../plan/swarm.js'
+import { damageSector, flipBit } from './logDamage.js'
 import { damageRows } from './rowDamage.js'
 
 /** Does to the cluster what the seed drew, until it is told to stop; `heal` undoes all of it. */
 export class Nemesis {
+  /** The recurring faults so far. */
+  readonly strikes: Strike[] = []
   readonly #cluster: Cluster
   readonly #random: Random
+  /** Of the strike that is being carried out. */
+  #effects: string[] | null = null
   #stopped = false
 
   constructor(cluster: Cluster) {
@@ -69,12 +74,45 @@ export class Nemesis {
     const next = (): void => {
       this.#cluster.schedule.after(random.exponential(every) + 1, label, () => {
         if (this.#stopped) return
-        this.#cluster.coverage.mark(label)
-        act(random.int(1, lastsMax))
+        const time = random.int(1, lastsMax)
+        this.#strike(label, () => act(time))
         next()
       })
     }
     next()
+  }
+
+  /** Does nothing if the scenario leaves this fault out. */
+  #strike(kind: string, act: () => void): void {
+    const { plan, schedule, coverage } = this.#cluster
+    const at = schedule.now
+    if (plan.strikes !== null) {
+      const kept = plan.strikes.find(strike => strike.at === at && strike.kind === kind)
+      if (kept === undefined) return
+      this.#random.restore(kept.random)
+    }
+    coverage.mark(kind)
+    this.#effects = []
+    this.strikes.push({ at, kind, effects: this.#effects, random: this.#random.save() })
+    act()
+    this.#effects = null
+  }
+
+  #did(fault: string, where: string): void {
+    this.#cluster.faults.mark(fault)
+    this.#effects?.push(`${fault}: ${where}`)
+  }
+
+  #block(kind: PartitionKind, cuts: readonly Cut[]): void {
+    this.#cluster.network.block(cuts)
+    const links = cuts.map(([from, to]) => `n${from}>n${to}`).join(' ')
+    if (cuts.length > 0) this.#did(ONE_WAY.includes(kind) ? 'one-way partition' : 'partition', links)
+  }
+
+  #kill(node: SimNode, powerLoss: boolean): void {
+    if (node.status !== 'up' && node.status !== 'recovering') return
+    this.#did(powerLoss ? 'power loss' : 'kill', `n${node.station}`)
+    node.crash(powerLoss)
   }
 
   #after(time: Micros, label: string, undo: () => void): void {
@@ -94,7 +132,7 @@ export class Nemesis {
     const kind = this.#random.pick(plan.swarm.faults.partition.kinds)
     const stations: Station[] = nodes.map(({ station }) => station)
     const cuts = drawCuts(kind, stations, this.#random, this.#victim().station)
-    network.block(cuts)
+    this.#block(kind, cuts)
     this.#after(time, 'partitionEnds', () => network.unblock(cuts))
   }
 
@@ -102,7 +140,7 @@ export class Nemesis {
   #blackOut(time: Micros): void {
     const { nodes, schedule } = this.#cluster
     const powerLoss = this.#random.chance(0.5)
-    for (const node of nodes) node.crash(powerLoss)
+    for (const node of nodes) this.#kill(node, powerLoss)
     const lives = nodes.map(({ life }) => life)
     for (const node of nodes) this.#after(this.#random.int(1, time), 'restart', () => node.start())
     schedule.after(time + 1, 'awakening', () => {
@@ -126,7 +164,7 @@ export class Nemesis {
           random,
         )
         coverage.mark(`cut ${kind}`)
-        network.block(cuts)
+        this.#block(kind, cuts)
         schedule.after(random.int(lastsMax / 2, lastsMax), 'cutLinkEnds', () => {
           network.unblock(cuts)
           next()
@@ -141,6 +179,7 @@ export class Nemesis {
     if (nodes.length < 2) return
     const [from, to] = this.#random.shuffle(nodes)
     network.clog(from!.station, to!.station, time)
+    this.#did('clogged link', `n${from!.station}>n${to!.station}`)
   }
 
   #crash(time: Micros): void {
@@ -153,12 +192,9 @@ export class Nemesis {
 
   #take(node: SimNode, powerLoss: boolean, time: Micros): void {
     if (node.status !== 'up' && node.status !== 'recovering') return
-    const { coverage, plan } = this.#cluster
-    if (node.status === 'recovering') coverage.mark('crash in recovery')
-    node.crash(powerLoss)
-    if (this.#random.chance(plan.swarm.faults.disk.bitRotChance)) this.#rot(node)
-    const { rowRotChance } = plan.swarm.faults.disk
-    if (rowRotChance > 0 && this.#random.chance(rowRotChance)) this.#rotRows(node)
+    if (node.status === 'recovering') this.#cluster.coverage.mark('crash in recovery')
+    this.#kill(node, powerLoss)
+    this.#damage(node)
     const away = this.#random.chance(0.5) ? time : this.#random.int(1, 200 * MILLISECOND)
     this.#after(away, 'restart', () => {
       node.start()
@@ -170,21 +206,23 @@ export class Nemesis {
     })
   }
 
-  /** A bit flips in what was synced long ago; the atlas: one node at most, so that a quorum has good copies. */
-  #rot(node: SimNode): void {
-    const { nodes, coverage } = this.#cluster
-    if (nodes.length < 3 || nodes.some(other => other !== node && other.damaged)) return
-    const segments = node.disk.listSync().filter(({ name }) => name.endsWith('.wal'))
-    const newest = segments.at(-1)
-    if (newest === undefined) return
-    // Behind the start of the last batch damage may be a torn tail, which must be cut and not reported.
-    const proven = lastBatchAt(node.disk)
-    const { name, bytes } = this.#random.pick(segments)
-    const end = name === newest.name ? proven : bytes
-    if (end <= HEADER_BYTES) return
-    node.disk.flip(name, this.#random.int(HEADER_BYTES, end - 1), 1 << this.#random.int(0, 7))
+  #damage(node: SimNode): void {
+    const { bitRotChance, rowRotChance, sectorChance = 0 } = this.#cluster.plan.swarm.faults.disk
+    const random = this.#random
+    if (random.chance(bitRotChance)) this.#rot(node, () => (flipBit(node.disk, random) ? 'bit rot' : null))
+    if (sectorChance > 0 && random.chance(sectorChance))
+      this.#rot(node, () => damageSector(node.disk, random))
+    if (rowRotChance > 0 && random.chance(rowRotChance)) this.#rotRows(node)
+  }
+
+  /** Damages the log of one node at most, so that a quorum has good copies. */
+  #rot(node: SimNode, damage: () => string | null): void {
+    const { nodes } = this.#cluster
+    if (nodes.length < 3 || nodes.some(other => other !== node && (other.damaged || other.everRotten))) return
+    const kind = damage()
+    if (kind === null) return
     node.damaged = true
-    coverage.mark('bit rot')
+    this.#did(kind, `n${node.station}`)
   }
 
   /** Of one node at most, so that the others can fill it, and no more often than it lets itself be filled. */
@@ -193,13 +231,16 @@ export class Nemesis {
     const isAlone = nodes.every(
       other => other === node || !(other.everRotten || other.damaged || other.wiped),
     )
-    if (nodes.length < 3 || !isAlone || plan.swarm.cluster.replicas > 0) return
-    const done = damageRows(node.engine, this.#random)
+    const { nodes: founders, oracle } = plan.swarm.cluster
+    // Those who were added later may have nothing yet.
+    if (founders < 3 || nodes.length < 3 || !isAlone) return
+    const done = damageRows(node.engine, this.#random, oracle)
     if (done === null) return
     node.engine = done.engine
     node.rotten = true
     node.everRotten = true
     coverage.mark(`rows: ${done.damage}`)
+    this.#did('row rot', `n${node.station}, ${done.damage}`)
   }
 
   /** Whoever gives out the revisions falls out, while others go on asking. */
@@ -225,8 +266,9 @@ export class Nemesis {
       [station, leader.station],
       [leader.station, station],
     ])
-    network.block(cuts)
+    this.#block('isolate', cuts)
     leader.clock.freeze()
+    this.#did('frozen clock', `n${leader.station}`)
     this.#after(time, 'deposedEnds', () => {
       network.unblock(cuts)
       leader.clock.thaw()
@@ -235,6 +277,7 @@ export class Nemesis {
 
   #pause(time: Micros, node = this.#victim()): void {
     node.pause()
+    if (node.status === 'up') this.#did('pause', `n${node.station}`)
     const { life } = node
     this.#after(time, 'resume', () => {
       if (node.life === life) node.resume()
@@ -244,6 +287,7 @@ export class Nemesis {
   #freeze(time: Micros): void {
     const node = this.#victim()
     node.clock.freeze()
+    this.#did('frozen clock', `n${node.station}`)
     this.#after(time, 'thaw', () => node.clock.thaw())
   }
 
@@ -251,7 +295,8 @@ export class Nemesis {
     const { nodes, plan } = this.#cluster
     const { fullTogetherChance = 0 } = plan.swarm.faults.disk
     const together = fullTogetherChance > 0 && this.#random.chance(fullTogetherChance)
-    for (const { disk } of together ? nodes : [this.#victim()]) {
+    for (const { disk, station } of together ? nodes : [this.#victim()]) {
+      this.#did('full disk', `n${station}`)
       disk.setCapacity(disk.usedBytes + this.#random.int(0, 2_000))
       this.#after(time, 'room', () => disk.setCapacity(Infinity))
     }
@@ -263,6 +308,7 @@ export class Nemesis {
       this.#cluster.schedule.after(random.exponential(5 * SECOND), 'wallJump', () => {
         if (this.#stopped) return
         node.clock.jumpWall(random.int(-most, most))
+        this.#did('clock jump', `n${node.station}`)
         next()
       })
     }
@@ -270,12 +316,4 @@ export class Nemesis {
   }
 }
 
-/** Of a segment; damage there is another row of the recovery table. */
-const HEADER_BYTES = 64
-
-/** Where the last whole batch of the log begins: what recovery would write again; 0 where it cannot tell. */
-function lastBatchAt(disk: MemoryDisk): number {
-  const recovered = recover(disk.listSync(), disk.readSync.bind(disk), null)
-  const rewrite = recovered.kind === 'refused' ? undefined : recovered.repairs.find(op => op.kind === 'write')
-  return rewrite?.kind === 'write' ? rewrite.offset : 0
-}
+const ONE_WAY: readonly PartitionKind[] = ['oneWay', 'isolateIn', 'isolateOut']

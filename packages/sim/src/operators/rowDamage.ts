@@ -10,26 +10,34 @@ const DAMAGES = [
   'the row of the members is cut',
   'no row is left',
 ] as const
-export type RowDamage = (typeof DAMAGES)[number]
+/** Where shards split and move, the few rows that say which keys a replica has matter most. */
+const SHARD_DAMAGES = [...DAMAGES, 'the row of a shard is changed'] as const
+export type RowDamage = (typeof SHARD_DAMAGES)[number]
 
 /** The store as it is afterwards, and what happened; null: there was nothing to damage. */
 export function damageRows(
   engine: MemoryEngine,
   random: Random,
+  isSharded: boolean,
 ): { readonly engine: MemoryEngine; readonly damage: RowDamage } | null {
-  const damage = random.pick(DAMAGES)
+  const damage = random.pick<RowDamage>(isSharded ? SHARD_DAMAGES : DAMAGES)
   if (damage === 'no row is left') return { engine: new MemoryEngine(), damage }
   const row = random.pick([null, ...rowsFor(engine, damage)])
   if (row === null) return null
   if (damage === 'the row of a shard is gone')
     engine.batchSync([{ key: row.key, value: null }], { sync: true })
   else
-    engine.corrupt(row.key, damage === 'a row is changed' ? flipped(row, random) : row.value.subarray(0, 9))
+    engine.corrupt(
+      row.key,
+      damage === 'the row of the members is cut' ? row.value.subarray(0, 9) : flipped(row, random),
+    )
   return { engine, damage }
 }
 
 const GROUP_TABLE = 'G'.charCodeAt(0)
 const SHARD_ROW = 'M'.charCodeAt(0)
+/** With the marks of a replica that is half installed, or has moved away. */
+const ROWS_WITH_RANGE = Buffer.from('MIX')
 
 function rowsFor(engine: MemoryEngine, damage: RowDamage): readonly StoreRow[] {
   const all = {
@@ -45,6 +53,8 @@ function rowsFor(engine: MemoryEngine, damage: RowDamage): readonly StoreRow[] {
   if (damage === 'the row of the members is cut')
     return rows.filter(({ key }) => key.length === 1 && key[0] === META_ROW[0])
   if (damage === 'a row is changed') return rows.filter(row => row.value.length > 0 && !isOfMembers(row))
+  if (damage === 'the row of a shard is changed')
+    return rows.filter(({ key }) => key[0] === GROUP_TABLE && ROWS_WITH_RANGE.includes(key[5]!))
   return rows.filter(({ key }) => key[0] === GROUP_TABLE && key[5] === SHARD_ROW)
 }
 

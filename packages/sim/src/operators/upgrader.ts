@@ -1,4 +1,4 @@
-import { LEVEL, META_GROUP, NEXT_LEVEL, type Level } from '@kvorum/model'
+import { META_GROUP, NEXT_LEVEL, type Level } from '@kvorum/model'
 import { recover } from '@kvorum/storage'
 import type { Cluster } from '../cluster/cluster.js'
 import type { Random } from '../determinism/random.js'
@@ -35,11 +35,12 @@ export class Upgrader {
     this.#cluster.schedule.after(this.#random.exponential(SECOND) + 1, 'upgrade', () => {
       if (this.#stopped) return
       const node = this.#random.pick(this.#cluster.nodes)
+      const { level } = this.#cluster.plan.swarm.cluster
       const isOld = node.config.level < NEXT_LEVEL
       if (isOld) this.#restart(node, NEXT_LEVEL)
-      else if (this.#random.chance(0.3) && markOf(node) <= LEVEL) {
+      else if (this.#random.chance(0.3) && markOf(node) <= level) {
         this.#cluster.coverage.mark('went back to the older release')
-        this.#restart(node, LEVEL)
+        this.#restart(node, level)
       }
       this.#later()
     })
@@ -48,6 +49,7 @@ export class Upgrader {
   /** One that is not up changes its release where it lies: whoever starts it next starts that one. */
   #restart(node: SimNode, level: Level): void {
     if (node.config.level === level || node.status === 'failed') return
+    this.#cluster.faults.mark(level > node.config.level ? 'upgrade' : 'downgrade')
     node.config.level = level
     if (node.status === 'down') return
     node.crash(false)

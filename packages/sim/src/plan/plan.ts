@@ -9,11 +9,12 @@ import {
 } from '@kvorum/node'
 import { initialPlaces, rangesBetween } from '@kvorum/placement'
 import type { LogOptions } from '@kvorum/storage'
-import { Random } from '../determinism/random.js'
+import { Random, type RandomState } from '../determinism/random.js'
 import { SECOND, type Micros } from '../determinism/schedule.js'
 import { urlOf } from '../node/addresses.js'
 import { nodeOf } from '../node/nodeConfig.js'
 import { applyProfile, type ProfileName } from './profiles.js'
+import { simplify, type Simplification } from './simplifications.js'
 import { drawSwarm, isSplit, NEWEST_DRAW, type Draw, type SwarmOptions } from './swarm.js'
 import type { UpkeepOptions } from './swarmUpkeep.js'
 
@@ -38,23 +39,43 @@ export interface RunPlan {
   readonly spares: number
   /** A client that tells of its watch responses late, at times. */
   readonly slowWatchers: boolean
+  /** The only recurring faults that happen; null: all that are drawn. */
+  readonly strikes: readonly Strike[] | null
+}
+
+/** One occurrence of a recurring fault. Its time and kind identify it among those of its seed. */
+export interface Strike {
+  readonly at: Micros
+  readonly kind: string
+  /** What it did to which nodes, for the reader. */
+  readonly effects: readonly string[]
+  /** Makes it choose the same victims when earlier faults are left out. */
+  readonly random: RandomState
 }
 
 export interface PlanOptions {
   readonly profile?: ProfileName
   readonly virtualSeconds?: number
   readonly draw?: Draw
+  readonly simplified?: readonly Simplification[]
+  /** Of the recurring faults of the seed, only these happen. */
+  readonly faults?: readonly Strike[]
 }
 
 export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
   const random = new Random(seed).stream('plan')
   const draw = options.draw ?? NEWEST_DRAW
   const drawn = drawSwarm(seed, random.stream('swarm'), draw)
-  const swarm = applyProfile(drawn, options.profile ?? 'swarm', random, draw)
+  const swarm = simplify(
+    applyProfile(drawn, options.profile ?? 'swarm', random, draw),
+    options.simplified ?? [],
+  )
   const own = random.stream('own')
   const { tuning } = swarm
   const time =
-    options.virtualSeconds === undefined ? swarm.workload.safetyTime : options.virtualSeconds * SECOND
+    options.virtualSeconds === undefined
+      ? swarm.workload.safetyTime
+      : Math.round(options.virtualSeconds * SECOND)
   const groups = [META_GROUP, ...shardsOf(swarm).map(({ group }) => group)]
   return {
     seed,
@@ -104,8 +125,9 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
     },
     recoveredEntriesMax: own.pick([0, 5, Infinity]),
     bootstrap: bootstrapOf(swarm),
-    spares: swarm.faults.membership.every === 0 ? 0 : SPARES,
+    spares: swarm.faults.membership.every > 0 || swarm.cluster.replacesDamaged ? SPARES : 0,
     slowWatchers: own.chance(0.3),
+    strikes: options.faults ?? null,
   }
 }
 

@@ -2,6 +2,14 @@ import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
 import {
+  withBrokenClocks,
+  withBrokenDisks,
+  withMerges,
+  withUpgrades,
+  type ShardFaults,
+} from './shardFaults.js'
+import {
+  NEVER,
   NEWEST_DRAW,
   type ClusterOptions,
   type Draw,
@@ -38,8 +46,12 @@ export type ProfileName =
   | 'links'
   | 'blackouts'
   | 'sessions'
-
-const NEVER = { every: 0, lastsMax: 0 }
+  | 'shardDisks'
+  | 'shardClocks'
+  | 'shardUpgrades'
+  | 'merges'
+  | 'stalls'
+  | 'overload'
 
 const CALM: FaultOptions = {
   links: CALM_LINK,
@@ -142,6 +154,8 @@ export function applyProfile(
   const quick = { heartbeatMs: 50, electionTimeoutMs: own.int(150, 400) }
   const three = { ...cluster, ...quick, nodes: own.pick([3, 3, 5]), dataGroups: 1 }
   const crash = { every: 2 * SECOND, lastsMax: SECOND, powerLoss: true, allAtOnceChance: 0.3 }
+  const sharded = (add: ShardFaults, bases: readonly ProfileName[] = ['shards', 'moves']): SwarmOptions =>
+    add(applyProfile(drawn, own.pick(bases), random, draw), random.stream(profile))
   switch (profile) {
     case 'swarm':
       return swarm
@@ -193,16 +207,21 @@ export function applyProfile(
     case 'moves': {
       const shards = applyProfile(drawn, 'shards', random, draw)
       const moves = random.stream('moves')
+      const zoned = random.stream('zones')
+      const zones = draw < 12 ? 0 : zoned.pick([0, 2, 3, 4])
+      const few = moves.pick([4, 5, 5])
       return {
         ...shards,
         cluster: {
           ...shards.cluster,
-          nodes: moves.pick([4, 5, 5]),
+          // Of seven not all vote in the meta group.
+          nodes: zones > 0 && zoned.chance(0.3) ? 7 : few,
           replicas: 3,
           dense: false,
           moveEvery: moves.int(SECOND, 4 * SECOND),
           // Who went with its replicas, or stays away, leaves shards that only the balancer mends.
-          balanced: moves.chance(0.5) || shards.faults.membership.every > 0,
+          balanced: moves.chance(0.5) || shards.faults.membership.every > 0 || zones > 0,
+          zones,
         },
       }
     }
@@ -268,6 +287,14 @@ export function applyProfile(
           membership: draw >= 8 ? drawComings(random.stream('comings')) : NEVER,
         },
       }
+    case 'shardDisks':
+      return sharded(withBrokenDisks)
+    case 'shardClocks':
+      return sharded(withBrokenClocks)
+    case 'merges':
+      return sharded(withMerges, ['shards', 'moves', 'sessions'])
+    case 'shardUpgrades':
+      return sharded(withUpgrades)
     case 'links':
       // The times that a cluster has by default: what is measured is how long its clients go without an answer.
       return {
@@ -333,6 +360,23 @@ export function applyProfile(
           pause: { every: 3 * SECOND, lastsMax: 2 * SECOND },
           disk: { ...CALM.disk, syncMean: own.int(500, 30_000) },
         },
+      }
+    case 'stalls':
+      return {
+        ...swarm,
+        upkeep: null,
+        cluster: { ...three, nodes: 3 },
+        workload: { ...swarm.workload, kinds: ['registers'], rate: 10 },
+        faults: { ...CALM, pause: { every: SECOND, lastsMax: 2 * SECOND } },
+      }
+    case 'overload':
+      // Far more requests than the slow disks can take.
+      return {
+        ...swarm,
+        cluster: three,
+        tuning: { ...swarm.tuning, uncommittedBytesMax: own.pick([1_000, 2_000]) },
+        workload: { ...swarm.workload, clients: 50, rate: 1_000, safetyTime: 3 * SECOND },
+        faults: { ...CALM, disk: { ...CALM.disk, syncMean: own.int(10, 40) * MILLISECOND } },
       }
     case 'powerLoss':
       return {
@@ -420,4 +464,10 @@ export const PROFILES: readonly ProfileName[] = [
   'links',
   'blackouts',
   'sessions',
+  'shardDisks',
+  'shardClocks',
+  'shardUpgrades',
+  'stalls',
+  'overload',
+  'merges',
 ]

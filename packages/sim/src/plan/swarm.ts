@@ -1,4 +1,4 @@
-import { LIMITS, type Millis } from '@kvorum/model'
+import { LEVEL, LIMITS, type Level, type Millis } from '@kvorum/model'
 import type { Random } from '../determinism/random.js'
 import { MINUTE, SECOND, type Micros } from '../determinism/schedule.js'
 import { drawLinkFaults, type LinkFaults } from '../network/faults.js'
@@ -40,10 +40,11 @@ export interface SwarmOptions {
  *     9   rows of state stores that are damaged
  *    10   several learners at a time; newcomers ask members that run, not any machine that there ever was
  *    11   clients give up their session and open another
+ *    12   reads that may be so old; in the profile `moves`: members in zones
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 11
+export const NEWEST_DRAW: Draw = 12
 
 export interface ClusterOptions {
   readonly nodes: number
@@ -54,6 +55,8 @@ export interface ClusterOptions {
   readonly dense: boolean
   /** A split about this often; 0 is never. Then `dataGroups` says how many kinds of keys there are. */
   readonly splitEvery: Micros
+  /** Mean time between two merges that are asked for; absent: none is. */
+  readonly mergeEvery?: Micros
   /** A shard with more bytes is split by itself; 0: none is, and none for its load either. */
   readonly splitBytes: number
   /** A shard with so many requests in half a second, and far more than the others, is split by itself; 0: none is. */
@@ -64,10 +67,16 @@ export interface ClusterOptions {
   readonly moveEvery: Micros
   /** The balancer moves them, too. */
   readonly balanced: boolean
+  /** In how many zones the members are; 0: they are in none. */
+  readonly zones: number
   /** Watches may be of keys of several shards. */
   readonly wideWatches: boolean
   /** Members are upgraded to the next release, one by one; some go back. */
   readonly upgraded: boolean
+  /** Of the release that the founders start with. */
+  readonly level: Level
+  /** A member whose log is damaged beyond repair is replaced when the faults have ended. */
+  readonly replacesDamaged: boolean
   /** At a time. */
   readonly learnersMax: number
   /** Newcomers also ask machines on which nothing runs, and may need long to be let in. */
@@ -122,6 +131,8 @@ export interface WorkloadOptions {
   readonly rate: number
   readonly valueBytesMax: number
   readonly serializableShare: number
+  /** Of the others, those that may be so old. */
+  readonly agedShare: number
   readonly requestTimeout: Micros
   readonly safetyTime: Micros
   /** Sessions write to all groups; else to the first. */
@@ -181,6 +192,8 @@ export interface DiskFaults {
   readonly bitRotChance: number
   /** The same of rows of the state store. */
   readonly rowRotChance: number
+  /** The same of whole sectors of the log: lost, torn or stale. Absent: none. */
+  readonly sectorChance?: number
 }
 
 export interface ClockFaults {
@@ -211,6 +224,7 @@ export function drawSwarm(seed: number, random: Random, draw: Draw = NEWEST_DRAW
       ...workload,
       sessionsAcross: draw >= 5 && random.stream('sessionsAcross').chance(0.7),
       sessionsEnd: draw >= 11 && random.stream('sessionsEnd').chance(0.5),
+      agedShare: draw < 12 ? 0 : random.stream('aged').pick([0, 0.3, 0.7]),
     },
     // The operator who moves members takes disks away himself, where the others can do without them.
     faults: moving ? { ...faults, wipe: NEVER } : { ...faults, membership: NEVER },
@@ -221,10 +235,10 @@ export function drawSwarm(seed: number, random: Random, draw: Draw = NEWEST_DRAW
 }
 
 /** Shards come to be more while the run lasts. */
-export const isSplit = ({ splitEvery, splitBytes }: ClusterOptions): boolean =>
-  splitEvery > 0 || splitBytes > 0
+export const isSplit = ({ splitEvery, splitBytes, mergeEvery }: ClusterOptions): boolean =>
+  splitEvery > 0 || splitBytes > 0 || mergeEvery !== undefined
 
-const NEVER: Recurring = { every: 0, lastsMax: 0 }
+export const NEVER: Recurring = { every: 0, lastsMax: 0 }
 
 function drawCluster(random: Random): ClusterOptions {
   const heartbeatMs = random.int(50, 150)
@@ -240,8 +254,11 @@ function drawCluster(random: Random): ClusterOptions {
     replicas: 0,
     moveEvery: 0,
     balanced: false,
+    zones: 0,
     wideWatches: false,
     upgraded: false,
+    level: LEVEL,
+    replacesDamaged: false,
     learnersMax: 1,
     asksAnybody: false,
     heartbeatMs,
@@ -284,6 +301,7 @@ function drawWorkload(random: Random): WorkloadOptions {
     rate: random.int(10, 200),
     valueBytesMax: random.pick([16, 16, 256, 4_096]),
     serializableShare: random.chance(0.5) ? random.between(0, 0.5) : 0,
+    agedShare: 0,
     requestTimeout: random.int(SECOND, 10 * SECOND),
     safetyTime: random.int(60 * SECOND, 120 * SECOND),
     sessionsAcross: false,

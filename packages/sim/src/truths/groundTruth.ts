@@ -14,6 +14,7 @@ import {
   type SessionTag,
   type ShardCommand,
   rangeContains,
+  rangesFrom,
   takesRevision,
   toKeyString,
 } from '@kvorum/model'
@@ -26,6 +27,7 @@ import { LeaseTruth } from './leaseTruth.js'
 import { Refusals } from './refusals.js'
 import { SessionTruth } from './sessionTruth.js'
 import { endOfLease, TransactionTruth } from './transactionTruth.js'
+import { Failure } from '../invariants/failure.js'
 
 /** What an entry came to, by the reference. */
 export interface Deed {
@@ -73,6 +75,10 @@ export class GroundTruth {
   /** Before the first entry: of a right half its birth. */
   readonly base: Index
   range: KeyRange | null
+  /** Another group has its keys. Replicas that are behind may still apply its log. */
+  isAbsorbed = false
+  /** The entry that froze it; null: none has. */
+  frozenAt: Index | null = null
   readonly #refusals: Refusals
   readonly #transactions: TransactionTruth
   readonly #elsewhere: LeaseTruth
@@ -100,8 +106,12 @@ export class GroundTruth {
     return this.base + this.entries.length
   }
 
+  get sessionWrites(): readonly SessionTag[] {
+    return this.#sessions.writes()
+  }
+
   /** The next committed entry, applied for the first time anywhere. */
-  apply(entry: Entry): Deed {
+  apply(entry: Entry, truthOf: (group: GroupId) => GroundTruth): Deed {
     this.entries.push(entry)
     const { range } = this
     if (entry.kind === 'config') this.#joint = isJoint(decodeConfig(entry.data))
@@ -112,6 +122,8 @@ export class GroundTruth {
     if (command.kind === 'endDense') this.#oracle = true
     if (command.kind === 'split') return this.#split(command, range) ?? refused
     if (this.#oracle && stamp === undefined && takesRevision(entry.data)) return refused
+    if (command.kind === 'absorb') this.#absorb(truthOf(command.right), command.epoch)
+    if (this.#transactions.isFrozen && takesRevision(entry.data)) return refused
     if (this.#transactions.isLocked(command, session, this.#sessions)) return refused
     if (command.kind === 'leaseRevoke' && this.#elsewhere.isElsewhere(command.id)) return refused
     if (this.#refusals.isOutdated(command, authRevision)) return refused
@@ -153,6 +165,28 @@ export class GroundTruth {
       refused: false,
       change: null,
       right: born,
+    }
+  }
+
+  #absorb(right: GroundTruth, epoch: number): void {
+    if (epoch <= this.#epoch || this.#transactions.hasLocks) return
+    if (!right.#transactions.isFrozen || right.truth.compacted !== this.truth.compacted)
+      throw new Failure('a shard is absorbed that is not frozen, or is compacted differently', {
+        group: right.group,
+      })
+    this.range = { start: this.range!.start, end: right.range!.end }
+    this.#epoch = epoch
+    this.truth.absorb(right.truth)
+    this.#refusals.absorb(right.#refusals)
+    this.#sessions.absorb(right.#sessions, this.range.start.length === 0)
+    this.#elsewhere.grown(this.range.end)
+    right.isAbsorbed = true
+  }
+
+  #widen(merged: KeyRange): void {
+    for (const range of rangesFrom([merged], this.range!.end)) {
+      const leases = this.#elsewhere.partlyIn(range).filter(lease => this.#sessions.isLentWith(lease))
+      if (!leases.some(lease => this.#transactions.isEnding(lease))) this.#elsewhere.attached(leases, [range])
     }
   }
 
@@ -204,6 +238,15 @@ export class GroundTruth {
           refused: !this.#openSession(command.lease, index, command.lendable === true),
           change: null,
         }
+      case 'freeze':
+        if (truth.compacted === command.compacted && this.#refusals.reclaimed === command.compacted)
+          this.#transactions.freeze()
+        if (this.#transactions.isFrozen) this.frozenAt ??= index
+        return { command, refused: false, change: null }
+      case 'widenSessions':
+        this.#widen(command.range)
+        return { command, refused: false, change: null }
+      case 'absorb':
       case 'guard':
       case 'reclaim':
       case 'endDense':

@@ -1,4 +1,12 @@
-import { addRange, rangeCovers, type GroupId, type KeyRange, type LeaseId } from '@kvorum/model'
+import {
+  addRange,
+  rangeCovers,
+  rangesFrom,
+  rangesOverlap,
+  type GroupId,
+  type KeyRange,
+  type LeaseId,
+} from '@kvorum/model'
 import type { EndOfLease, Outcome } from './transactionTruth.js'
 
 /** Leases have their records in the first shard, which keeps its group for ever. */
@@ -43,6 +51,25 @@ export class LeaseTruth {
     if (work?.kind !== 'revoke') return undefined
     this.ended(work.lease)
     return work.lease
+  }
+
+  /** The home has grown up to `end`. */
+  grown(end: Uint8Array | null): void {
+    for (const [lease, before] of this.#elsewhere) {
+      const ranges = rangesFrom(before, end)
+      if (ranges.length === 0) this.#elsewhere.delete(lease)
+      else this.#elsewhere.set(lease, ranges)
+    }
+  }
+
+  /** Leases that are known to be in a part of the range, and not in all of it. */
+  partlyIn(range: KeyRange): LeaseId[] {
+    return [...this.#elsewhere]
+      .filter(
+        ([, known]) =>
+          known.some(each => rangesOverlap(each, range)) && !known.some(each => rangeCovers(each, range)),
+      )
+      .map(([lease]) => lease)
   }
 
   /** From here on keys in these ranges may be attached. */

@@ -44,6 +44,12 @@ export class Refusals {
     return right
   }
 
+  absorb(right: Refusals): void {
+    this.#bytes += right.#bytes
+    this.#told = this.#reclaimed.revision
+    this.#reclaimed = { ...this.#reclaimed, bytes: 0 }
+  }
+
   /** `allowedBy`: the fence that travels with the command; null: authentication was off where it came in. */
   isOutdated(command: ShardCommand, allowedBy: number | null): boolean {
     if (OWN.has(command.kind)) return false
@@ -86,6 +92,9 @@ const OWN: ReadonlySet<ShardCommand['kind']> = new Set([
   'authFence',
   'publish',
   'endDense',
+  'freeze',
+  'absorb',
+  'widenSessions',
 ])
 
 /** A deletion has a key and no value. */

@@ -40,12 +40,30 @@ export class SessionTruth {
     return this.#sessions.has(id)
   }
 
+  /** All that were carried out here, or refused for good. */
+  writes(): SessionTag[] {
+    return [...this.#sessions].flatMap(([session, { seen }]) =>
+      [...seen].map(sequence => ({ session, sequence, acknowledgedBelow: 1 })),
+    )
+  }
+
   /** What a shard that is split off has of them. */
   split(right: GroupId): SessionTruth {
     const truth = new SessionTruth(right)
     for (const [id, known] of this.#sessions)
       if (isLendable(id)) truth.#sessions.set(id, { ...known, seen: new Set(known.seen) })
     return truth
+  }
+
+  /** What either has carried out is never carried out again. A session that the home does not have is over. */
+  absorb(right: SessionTruth, isHome: boolean): void {
+    for (const [id, { lease, acknowledgedBelow, seen }] of right.#sessions) {
+      if (!isHome) this.borrow(id, lease)
+      const own = this.#sessions.get(id)
+      if (own === undefined) continue
+      own.acknowledgedBelow = Math.max(own.acknowledgedBelow, acknowledgedBelow)
+      for (const sequence of seen) own.seen.add(sequence)
+    }
   }
 
   /** Whether the group has the session, and it lives with the lease. */

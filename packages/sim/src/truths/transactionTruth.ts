@@ -8,6 +8,7 @@ import {
   pointRange,
   rangeContains,
   rangeCovers,
+  rangesOverlap,
   sessionWriteOf,
   type GroupId,
   type KeyRange,
@@ -85,6 +86,23 @@ export class TransactionTruth {
     return new TransactionTruth(this.#ends.split(halves.right.prepared.map(({ id }) => id)), halves.right)
   }
 
+  get isFrozen(): boolean {
+    return this.#state.frozen === true
+  }
+
+  get hasLocks(): boolean {
+    return this.#state.prepared.length > 0
+  }
+
+  freeze(): void {
+    const hasCommit = this.#state.records.some(({ outcome }) => outcome.kind === 'commit')
+    if (!this.hasLocks && !hasCommit) this.#state = { ...this.#state, frozen: true }
+  }
+
+  isEnding(lease: LeaseId): boolean {
+    return isLeaseEnding(this.#state, lease)
+  }
+
   /** A write that meets a lock is not carried out. Of the end of a lease nobody knows the keys. */
   isLocked(command: ShardCommand, tag: SessionTag | null, sessions: SessionTruth): boolean {
     const lease = tag === null ? null : sessions.leaseWith(tag.session)
@@ -118,6 +136,10 @@ export class TransactionTruth {
           const judged = isMoved ? 'asksTooFew' : leases.judgeEnd(work)
           if (judged === 'asksTooFew') this.#state = known
           if (judged !== 'mayEnd') return NOTHING
+        }
+        if (work.kind === 'lend' && rangesOverlap(work.range, range) && !rangeCovers(work.range, range)) {
+          this.#state = known
+          return NOTHING
         }
         const isHome = range.start.length === 0
         if (work.kind === 'lend' && isHome && !sessions.has(work.session) && !hasEnded(known, prepare.id))

@@ -31,7 +31,13 @@ export class Truths {
       this.#born.set(group, new GroundTruth(group, { range, oracle: options.oracle, outcomes }))
   }
 
+  /** Those that have not been absorbed. */
   get all(): readonly GroundTruth[] {
+    return [...this.#born.values()].filter(({ isAbsorbed }) => !isAbsorbed)
+  }
+
+  /** Those that were absorbed, too. */
+  get ever(): readonly GroundTruth[] {
     return [...this.#born.values()]
   }
 

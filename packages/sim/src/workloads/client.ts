@@ -8,9 +8,10 @@ import {
   type GroupId,
   type OpReply,
   type SessionTag,
+  META_GROUP,
 } from '@kvorum/model'
 import type { Recorder } from '../check/history.js'
-import type { KvRequest, KvResult } from '../check/models/kv.js'
+import { mayBeOld, type KvRequest, type KvResult } from '../check/models/kv.js'
 import { changed } from '../check/revisionOrder.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { valuesOf } from '../cluster/observer.js'
@@ -130,7 +131,7 @@ export class Client {
     const operation = recorder.call(this.number, request)
     const connection = this.#connection * 1000 + this.#node.life
     if (request.kind === 'leaseRevoke') observer.revokesAsked.add(request.lease)
-    const ended = (outcome: Outcome): void => {
+    const ended = (outcome: Outcome, call?: Micros): void => {
       if (outcome.kind === 'unknown') {
         this.number = this.cluster.nextClient()
         done(outcome, null)
@@ -148,11 +149,24 @@ export class Client {
       const reply = decoded.kind === 'op' ? decoded.op : null
       const result: KvResult = { revision: header.revision, reply }
       recorder.ok(operation, result)
+      if (call !== undefined) this.#seen(group, request, result, call)
       this.#answered(group, request, result, connection)
       done(outcome, result)
     }
     if (session === null) this.ask(toClientRequest(request), ended)
     else this.askUntilAnswered(toClientRequest(request, session), ended)
+  }
+
+  /** What somebody was told, others have to be told later. */
+  #seen(group: GroupId, request: KvRequest, { revision }: KvResult, call: Micros): void {
+    const { plan, observer, schedule } = this.cluster
+    const { cluster, faults } = plan.swarm
+    // A clock that stands still measures no age.
+    if (faults.clock.freeze.every > 0) return
+    const order = cluster.oracle ? META_GROUP : group
+    if (!mayBeOld(request)) observer.agedReads.confirmed(order, schedule.now, revision)
+    else if (request.kind === 'read' && request.maxAgeMs !== undefined)
+      observer.agedReads.read(order, call, request.maxAgeMs * MILLISECOND, revision)
   }
 
   #answered(group: GroupId, request: KvRequest, { revision, reply }: KvResult, connection: number): void {

@@ -154,8 +154,11 @@ export class Workload {
   }
 
   #read(random: Random, op: (KvRequest & { kind: 'read' })['op']): KvRequest {
-    const share = this.#cluster.plan.swarm.workload.serializableShare
-    return { kind: 'read', op, serializable: random.chance(share) }
+    const { serializableShare, agedShare } = this.#cluster.plan.swarm.workload
+    const serializable = random.chance(serializableShare)
+    return agedShare > 0 && !serializable && random.chance(agedShare)
+      ? { kind: 'read', op, serializable, maxAgeMs: random.pick([10, 100, 1_000, 10_000]) }
+      : { kind: 'read', op, serializable }
   }
 
   /** Sessions live where leases do, and write to where they may. */

@@ -2,21 +2,22 @@
 import * as placement from '@kvorum/placement'
 import { parseArgs } from 'node:util'
 import { CLOSED, CLOSED_FAR, CLOSED_LEASES } from '#src/model/configurations.js'
-import { LARGE, VAST } from '#src/model/largeConfigurations.js'
+import { LARGE } from '#src/model/largeConfigurations.js'
 import { explore } from '#src/model/explore.js'
 import { PatchedRules } from './patchedRules.js'
 import { revisionModel } from '#src/model/revisionModel.js'
 import { VARIANTS } from './variants.js'
+import { CLOSED_MERGES } from '#src/model/mergeConfigurations.js'
 
 /**
  * `npm run model` explores the small configurations and the large ones, all of them to their end, then shows that every
- * variant with a rule missing is found. The status is 1 if a property is violated or a variant passes.
+ * variant with a rule missing is found. The status is 1 if a property is violated, a configuration is not closed, or
+ * a variant passes.
  */
-const USAGE = `Usage: npm run model -- [--only WORDS] [--states-max N] [--small] [--vast] [--traces]
+const USAGE = `Usage: npm run model -- [--only WORDS] [--states-max N] [--small] [--traces]
   --only WORDS     configurations and variants whose name contains this
   --states-max N   give up on a configuration after so many states (default 2000000)
   --small          without the large configurations
-  --vast           with those that are too large to be explored to the end
   --traces         print the shortest way to the violation of every variant`
 
 async function main(): Promise<number> {
@@ -25,7 +26,6 @@ async function main(): Promise<number> {
       only: { type: 'string', default: '' },
       'states-max': { type: 'string', default: '2000000' },
       small: { type: 'boolean', default: false },
-      vast: { type: 'boolean', default: false },
       traces: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
@@ -37,14 +37,20 @@ async function main(): Promise<number> {
   }
   const named = ({ name }: { readonly name: string }): boolean => name.includes(values.only)
   let failed = false
-  const large = [...(values.small ? [] : LARGE), ...(values.vast ? VAST : [])]
-  for (const plan of [...CLOSED, ...CLOSED_LEASES, ...CLOSED_FAR, ...large].filter(named)) {
+  const large = values.small ? [] : LARGE
+  const plans = [...CLOSED, ...CLOSED_LEASES, ...CLOSED_FAR, ...CLOSED_MERGES, ...large].filter(named)
+  let closed = 0
+  let allStates = 0
+  for (const plan of plans) {
     const { states, steps, depth, complete, violation } = explore(revisionModel(placement, plan), statesMax)
-    const verdict = violation === null ? (complete ? 'holds' : 'cut, nothing found so far') : violation.what
+    const verdict = violation === null ? (complete ? 'holds' : 'NOT CLOSED: too many states') : violation.what
     console.log(`${plan.name}: ${states} states, ${steps} steps, depth ${depth}: ${verdict}`)
     for (const line of violation?.trace ?? []) console.log(`    ${line}`)
-    failed ||= violation !== null
+    failed ||= !complete
+    if (complete) closed++
+    allStates += states
   }
+  console.log(`model: ${closed} of ${plans.length} configurations closed, ${allStates} states`)
   const patched = new PatchedRules()
   for (const { name, patches, plan } of VARIANTS.filter(named)) {
     const { states, violation } = explore(revisionModel(await patched.with(patches), plan), statesMax)

@@ -12,6 +12,7 @@ import {
   transaction,
 } from '#src/model/plans.js'
 import type { Patch } from './patchedRules.js'
+import { MERGES } from '#src/model/mergeConfigurations.js'
 
 /** The protocol with one rule missing: a patch of the built production functions, or a caller that breaks a rule. */
 export interface Variant {
@@ -447,6 +448,55 @@ const FAR: readonly Variant[] = [
   ),
 ]
 
+const MERGING: readonly Variant[] = [
+  breached('merge: a frozen shard is written', MERGES['a write, tails that are lost'], 'frozenWritten'),
+  breached(
+    'merge: a leader promises while its freeze is on its way',
+    MERGES['a write, a read by an old map'],
+    'freezeNotCounted',
+  ),
+  patched(
+    'merge: a frozen shard promises',
+    MERGES['a write, a read by an old map'],
+    patch('resolving.js', 'transactions.frozen === true', 'false'),
+  ),
+  breached(
+    'merge: a shard is absorbed without a revision',
+    MERGES['two writes of a key that is split off and comes back'],
+    'absorbedWithoutRevision',
+  ),
+  patched(
+    'merge: a frozen shard prepares',
+    MERGES['a transaction over both shards'],
+    patch('transactions.js', 'state.frozen === true', 'false'),
+  ),
+  patched(
+    'merge: a shard with locks is frozen',
+    MERGES['a transaction over both shards'],
+    patch('merge.js', 'state.prepared.length > 0', 'false'),
+  ),
+  patched(
+    'merge: a shard with the record of a commit is frozen',
+    MERGES['the primary is absorbed, the coordinator dies'],
+    patch('merge.js', `outcome.kind === 'commit'`, 'false'),
+  ),
+  patched(
+    'merge: a shard with locks absorbs',
+    MERGES['the left shard ends a transaction after the right one'],
+    patch('merge.js', 'prepared.length === 0', 'true'),
+  ),
+  breached(
+    'merge: the heirs of an absorbed shard are not waited for',
+    MERGES['a shard with an heir is absorbed'],
+    'heirsOfAbsorbedNotAwaited',
+  ),
+  breached(
+    'merge: the home keeps what it absorbed as elsewhere',
+    MERGES['a key is attached in the right shard, the lease ends'],
+    'homeStaysElsewhere',
+  ),
+]
+
 export const VARIANTS: readonly Variant[] = [
   ...ORACLE,
   ...STAMPS,
@@ -457,4 +507,5 @@ export const VARIANTS: readonly Variant[] = [
   ...SESSIONS,
   ...LEASES,
   ...FAR,
+  ...MERGING,
 ]

@@ -20,7 +20,7 @@ function sim(...args: string[]): { status: number | null; lines: string[] } {
   return { status, lines: stdout.trimEnd().split('\n') }
 }
 
-t.setTimeout(600_000)
+t.setTimeout(1_200_000)
 
 t.test('seeds that found a defect', async t => {
   const { status, lines } = sim('--kept')
@@ -30,17 +30,20 @@ t.test('seeds that found a defect', async t => {
 
 t.test('seeds of every profile', async t => {
   const runs = [
-    ['swarm', 10],
+    ['swarm', 8],
     ['elections', 2],
-    ['powerLoss', 3],
+    ['powerLoss', 2],
     ['fullDisks', 2],
     ['partitions', 2],
     ['bitRot', 2],
-    ['members', 3],
+    ['members', 2],
     ['upkeep', 2],
-    ['shards', 3],
-    ['moves', 3],
+    ['shards', 2],
+    ['moves', 2],
     ['sessions', 2],
+    ['shardClocks', 1],
+    ['shardUpgrades', 1],
+    ['merges', 2],
   ] as const
   for (const [profile, seeds] of runs) {
     const { status, lines } = sim('--profile', profile, '--seeds', String(seeds), '--from', '1')

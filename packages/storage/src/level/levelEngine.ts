@@ -1,24 +1,12 @@
 import { ClassicLevel } from 'classic-level'
-import { assert, EMPTY } from '@kvorum/model'
-import type {
-  KeyRange,
-  StoreAnswer,
-  StoreNeed,
-  StorePage,
-  StoreRow,
-  StoreScan,
-  StoreWrite,
-} from '@kvorum/model'
-import { EngineError, GETS_NOW_MAX, takesRow } from '../engine.js'
-import type { Engine, ViewId } from '../engine.js'
+import type { KeyRange, StoreAnswer, StoreNeed, StorePage, StoreWrite } from '@kvorum/model'
+import { EngineError, GETS_NOW_MAX } from '../engine.js'
+import type { FoundStore, StateEngine, ViewId } from '../engine.js'
 import { cutBack, type CutBatches } from './cutBack.js'
 import { LevelLogs } from './levelLogs.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
+import { readPage, type Database, type Snapshot } from './page.js'
 import { cutTornManifest } from './tornManifest.js'
-
-/** `level` exports the same class; its types leave out approximateSize, so it is imported from where it lives. */
-type Database = ClassicLevel<Uint8Array, Uint8Array>
-type Snapshot = ReturnType<Database['snapshot']>
 
 /** LevelDB lets nobody begin to read from a snapshot that is being closed; so it is closed after its last reader. */
 interface View {
@@ -51,26 +39,14 @@ const WRITE_BUFFER_SHARE_MIN = 0.75
  */
 const BLOCK_BYTES = 16 * 1024
 
-/** Rows read from LevelDB at a time, and the bytes it may gather for them. */
-const READ_ROWS_MAX = 256
-const READ_BYTES_MAX = 256 * 1024
-
 /** Rows handed over in one go. */
 const SLICE_ROWS = 512
 
 const nextRound = (): Promise<void> => new Promise(resolve => setImmediate(resolve))
 
-/** How the store was found. */
-interface Found {
-  /** What a power cut had left behind a gap; null: there was none. */
-  readonly cut: CutBatches | null
-  /** The server's start that wrote last; 0: none did; null: a release that left no proof, or nobody. */
-  readonly lastStart: number | null
-}
-
 /** The state store on LevelDB. */
-export class LevelEngine implements Engine {
-  readonly found: Found
+export class LevelEngine implements StateEngine {
+  readonly found: FoundStore
   readonly #db: Database
   readonly #logs: LevelLogs
   /** The first write of every batch. */
@@ -84,7 +60,7 @@ export class LevelEngine implements Engine {
   /** Fetches and closing snapshots. */
   readonly #working = new Set<Promise<unknown>>()
 
-  private constructor(db: Database, logs: LevelLogs, found: Found) {
+  private constructor(db: Database, logs: LevelLogs, found: FoundStore) {
     this.#logs = logs
     this.#db = db
     this.found = found
@@ -136,7 +112,6 @@ export class LevelEngine implements Engine {
     }
   }
 
-  /** What is written from now on is of that start of the server. */
   async begin(start: number): Promise<void> {
     this.#mark = encodeMark({ opens: false, start })
     await this.batch([], { sync: true })
@@ -245,27 +220,11 @@ export class LevelEngine implements Engine {
     try {
       const values = need.gets.length === 0 ? [] : await this.#db.getMany([...need.gets], { snapshot })
       const pages: StorePage[] = []
-      for (const scan of need.scans) pages.push(await this.#page(scan, snapshot))
+      for (const scan of need.scans) pages.push(await readPage(this.#db, scan, snapshot))
       return { values: values.map(value => value ?? null), pages }
     } catch (error) {
       throw error instanceof EngineError ? error : ioError('read', error)
     }
-  }
-
-  async #page(scan: StoreScan, snapshot: Snapshot): Promise<StorePage> {
-    const { gte, lt, reverse } = scan
-    const range = { gte, lt, reverse, snapshot, highWaterMarkBytes: READ_BYTES_MAX }
-    const rows: StoreRow[] = []
-    const fill = { rows: 0, bytes: 0 }
-    const take = (key: Uint8Array, value: Uint8Array): boolean => {
-      if (!takesRow(fill, scan, key.length + value.length)) return false
-      rows.push({ key, value })
-      return true
-    }
-    const more = scan.values
-      ? await drain(this.#db.iterator(range), scan, ([key, value]) => take(key, value))
-      : await drain(this.#db.keys(range), scan, key => take(key, EMPTY))
-    return { rows, more }
   }
 
   #viewOf(view: ViewId): View {
@@ -280,31 +239,6 @@ export class LevelEngine implements Engine {
 }
 
 const newView = (snapshot: Snapshot, closed: boolean): View => ({ snapshot, readers: 0, closed })
-
-interface Cursor<Item> {
-  nextv(size: number): Promise<Item[]>
-  close(): Promise<void>
-}
-
-/** Feeds rows to `take` until it refuses one (true: there is more) or the range ends (false). */
-async function drain<Item>(
-  cursor: Cursor<Item>,
-  scan: StoreScan,
-  take: (item: Item) => boolean,
-): Promise<boolean> {
-  assert(scan.rowsMax > 0, () => 'a page must have room for at least one row')
-  try {
-    // One row beyond the page tells whether there is more.
-    for (let left = scan.rowsMax + 1; ;) {
-      const items = await cursor.nextv(Math.min(left, READ_ROWS_MAX))
-      if (items.length === 0) return false
-      for (const item of items) if (!take(item)) return true
-      left = Math.max(1, left - items.length)
-    }
-  } finally {
-    await cursor.close()
-  }
-}
 
 const reasonOf = (error: unknown): string => {
   if (!(error instanceof Error)) return 'unknown error'

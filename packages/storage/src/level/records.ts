@@ -69,7 +69,7 @@ function partAt(
 
 /** LevelDB stores checksums turned and shifted, because its records may hold checksums themselves. */
 const MASK = 0xa282ead8
-function unmask(stored: number): number {
+export function unmask(stored: number): number {
   const turned = (stored - MASK) >>> 0
   return ((turned >>> 17) | (turned << 15)) >>> 0
 }

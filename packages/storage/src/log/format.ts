@@ -34,6 +34,8 @@ export const RECORD_KINDS = {
   admitted: 10,
   purged: 11,
   level: 12,
+  encryptedEntries: 13,
+  encryptedMoved: 14,
 } as const
 export const RECORD_LEVELS = kindTable(RECORD_KINDS, {
   begin: 1,
@@ -48,6 +50,8 @@ export const RECORD_LEVELS = kindTable(RECORD_KINDS, {
   admitted: 1,
   purged: 1,
   level: 2,
+  encryptedEntries: 6,
+  encryptedMoved: 6,
 })
 
 export type RecordKind = keyof typeof RECORD_KINDS

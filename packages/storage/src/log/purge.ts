@@ -4,7 +4,8 @@ import type { DiskOp } from '../disk.js'
 import { RECORD_OVERHEAD_BYTES, segmentName } from './format.js'
 import { oldestSegment, termOf } from './groupLog.js'
 import type { GroupLog } from './groupLog.js'
-import { payloadBytes, runsOf } from './items.js'
+import { writtenAs } from './encryptedEntries.js'
+import { runsOf } from './items.js'
 import type { LogItem } from './items.js'
 import { dropRows, rowAt } from './rows.js'
 import type { LogState } from './state.js'
@@ -65,7 +66,8 @@ function worthDeleting(log: LogState, below: number): boolean {
   let freed = 0
   for (const { number, bytes } of log.segments) if (number < below) freed += bytes
   let written = 0
-  for (const item of forwardItems(log, below)) written += RECORD_OVERHEAD_BYTES + payloadBytes(item)
+  for (const item of forwardItems(log, below))
+    written += RECORD_OVERHEAD_BYTES + writtenAs(item, log.options.cipher).length
   return written * 2 <= freed
 }
 
@@ -82,6 +84,22 @@ function worthMoving(log: LogState): boolean {
   for (const { rows } of log.groups.values())
     for (let at = rows.head; at < rows.tail; at++) if (rows.segment[at]! < oldest) live += rows.length[at]!
   return live * 2 <= total
+}
+
+/** From here on everything goes to a new segment. Returns its number. */
+export function closeSegment(log: LogState): number {
+  const current = log.segments.at(-1)
+  if (current !== undefined) current.bytes = Math.max(current.bytes, log.options.segmentBytes)
+  return currentSegment(log) + 1
+}
+
+/** The next step on the way to a log that has no segment below `below`, whatever that costs; null: it has none. */
+export function planRewrite(log: LogState, below: number): PurgeStep | null {
+  for (const group of log.groups.values()) {
+    const oldest = oldestSegment(group) ?? below
+    if (oldest < below) return moveStep(log, group, oldest)
+  }
+  return (log.segments[0]?.number ?? below) < below ? { kind: 'delete', below } : null
 }
 
 /** The first entries of the group that lie in its oldest segment, as far as one step goes. */

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib'
 import { ENTRY_OVERHEAD_BYTES, entryBytes } from '@kvorum/model'
 import type { Entry, GroupId, Index } from '@kvorum/model'
 import { asBuffer, RECORD_HEADER_BYTES, RECORD_OVERHEAD_BYTES, segmentName, segmentSalt } from './format.js'
+import { readPayload } from './encryptedEntries.js'
 import { ENTRY_HEADER_BYTES, RUN_HEADER_BYTES } from './items.js'
 import { decodeRun } from './payload.js'
 import { decodeRecordHeader } from './record.js'
@@ -124,7 +125,9 @@ function readRow(
   if (header.length + RECORD_OVERHEAD_BYTES !== row.length) return null
   const trailer = end - 4
   if (crc32(buffer.subarray(start, trailer), row.chain) !== buffer.readUInt32BE(trailer)) return null
-  const run = decodeRun(buffer.subarray(start + RECORD_HEADER_BYTES, trailer))
+  const payload = buffer.subarray(start + RECORD_HEADER_BYTES, trailer)
+  const plain = readPayload(header.kind, group, payload, log.options.cipher)
+  const run = plain === null ? null : decodeRun(plain)
   const first = run?.entries[0]
   if (run === null || first === undefined || run.term !== row.term) return null
   if (first.index > row.first || run.entries.at(-1)!.index < row.last) return null

@@ -186,7 +186,8 @@ function* replaySegments(replay: Replay, segments: readonly Segment[]): Steps<Di
     const raw = yield { file: segment.file, offset: 0, length: segment.bytes }
     const bytes = asBuffer(raw)
     const { number, file } = segment
-    const content: SegmentBytes = { number, file, bytes, salt: segmentSalt(log.identity, number), newest }
+    const salt = segmentSalt(log.identity, number)
+    const content: SegmentBytes = { number, file, bytes, salt, newest, cipher: log.options.cipher }
     const follows = previous === null || previous.number + 1 === number
     if (segment.header === null && newest && follows && firstRecordOf(content) === null) {
       replay.findings.push(finding('unusedSegment', file, 0, ''))

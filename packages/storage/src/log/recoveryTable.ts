@@ -66,6 +66,11 @@ export const RECOVERY_TABLE = {
     'the cluster uses features that this release does not know. Nothing was changed: run the release that ran here last, or a later one',
   ),
   unknownKind: row('refuse', 'a later version wrote records that this one can neither apply nor skip'),
+  encrypted: row('refuse', 'it is encrypted. Name the file with its keys in --encryption-key-file'),
+  otherKeys: row(
+    'refuse',
+    'entries in it were changed, or encrypted with other keys than those of this data directory',
+  ),
 } as const
 
 function row(decision: Decision, reason: string): RecoveryRow {

@@ -1,5 +1,6 @@
 import { entryBytes } from '@kvorum/model'
 import type { Entry, GroupId, Index } from '@kvorum/model'
+import { plainKind } from './encryptedEntries.js'
 import { RECORD_KINDS } from './format.js'
 import { createGroupLog, doubtEntries, doubtGroup, originalsGone } from './groupLog.js'
 import type { DecodedRecord } from './payload.js'
@@ -131,7 +132,7 @@ export function loseRecord(
   file: string,
   offset: number,
 ): void {
-  switch (kind) {
+  switch (plainKind(kind)) {
     case RECORD_KINDS.begin:
     case RECORD_KINDS.cover:
       replay.findings.push(finding('damagedWatermark', file, offset, ''))
@@ -156,7 +157,7 @@ function loseGroupRecord(replay: Replay, kind: number, id: GroupId, file: string
   replay.log.groups.set(id, group)
   replay.damaged.set(id, `${file} is damaged at ${offset}`)
   replay.findings.push(finding('damagedRecord', file, offset, `group ${id}`))
-  switch (kind) {
+  switch (plainKind(kind)) {
     case RECORD_KINDS.hardState:
       group.hardStateDoubt = true
       return

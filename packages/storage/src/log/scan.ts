@@ -1,4 +1,6 @@
 import { crc32 } from 'node:zlib'
+import type { DiskCipher } from '../encryption/cipher.js'
+import { plainKind, readPayload } from './encryptedEntries.js'
 import { RECORD_HEADER_BYTES, RECORD_TRAILER_BYTES, recordKind, SEGMENT_HEADER_BYTES } from './format.js'
 import { decodePayload } from './payload.js'
 import type { DecodedRecord } from './payload.js'
@@ -15,6 +17,7 @@ export interface SegmentBytes {
   readonly file: string
   readonly bytes: Buffer
   readonly salt: number
+  readonly cipher: DiskCipher | null
   /** No later segment exists: only here can there be bytes that were never synced. */
   readonly newest: boolean
 }
@@ -28,7 +31,7 @@ export interface ScanEnd {
   readonly loose: boolean
 }
 
-/** A record that a later version wrote: recovery ends here. */
+/** A record that a later version wrote, or one that cannot be decrypted: recovery ends here. */
 export class UnknownRecordError extends Error {
   override readonly name = 'UnknownRecordError'
   readonly finding: Finding
@@ -139,7 +142,12 @@ function decodeAt(segment: SegmentBytes, at: number, header: RecordHeader, chain
   const payload = segment.bytes.subarray(body, body + header.length)
   const length = RECORD_HEADER_BYTES + header.length + RECORD_TRAILER_BYTES
   const place = { segment: segment.number, offset: at, length, chain }
-  const decoded = decodePayload(header.kind, header.group, payload, place)
+  const plain = readPayload(header.kind, header.group, payload, segment.cipher)
+  if (plain === null) {
+    const found = segment.cipher === null ? 'encrypted' : 'otherKeys'
+    throw new UnknownRecordError(finding(found, segment.file, at, segment.file))
+  }
+  const decoded = decodePayload(plainKind(header.kind), header.group, plain, place)
   if (decoded === null) throw unknownRecord(segment, at, header.kind)
   return decoded
 }

@@ -1,6 +1,7 @@
 import { FIRST_LEVEL, LIMITS, unreachable } from '@kvorum/model'
 import type { BootIdentity, GroupId, HardState, Level, LogBase, Millis, NodeId } from '@kvorum/model'
 import type { DiskOp } from '../disk.js'
+import type { DiskCipher } from '../encryption/cipher.js'
 import type { LogIdentity } from './format.js'
 import { appendRun, createGroupLog, moveRun, setBase, setHardState } from './groupLog.js'
 import type { GroupLog } from './groupLog.js'
@@ -43,6 +44,8 @@ export interface LogOptions {
   readonly pinnedSegmentsMax: number
   /** Entry bytes written again in one step; more wait for the next step. */
   readonly moveBytesMax: number
+  /** Encrypts entries; null: they are written as they are, and encrypted ones cannot be read. */
+  readonly cipher: DiskCipher | null
 }
 
 export const LOG_OPTIONS: LogOptions = {
@@ -50,6 +53,7 @@ export const LOG_OPTIONS: LogOptions = {
   reserveBytes: LIMITS.reserveBytes,
   pinnedSegmentsMax: 4,
   moveBytesMax: 8 * 1024 * 1024,
+  cipher: null,
 }
 
 /** What becomes true of the log when the planned operations have all succeeded. */

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { assert, unreachable } from '@kvorum/model'
 import type { DiskOp } from '../disk.js'
+import type { DiskCipher } from '../encryption/cipher.js'
 import {
   encodeSegmentHeader,
   PAYLOAD_BYTES_MAX,
@@ -14,7 +15,8 @@ import {
   segmentSalt,
 } from './format.js'
 import type { RecordKind } from './format.js'
-import { BEGIN_BYTES, COVER_BYTES, itemGroup, payloadBytes, putPayload } from './items.js'
+import { putWritten, writtenAs } from './encryptedEntries.js'
+import { BEGIN_BYTES, COVER_BYTES, itemGroup } from './items.js'
 import type { LogItem } from './items.js'
 import type { LogEffect, LogState, Planned } from './state.js'
 import { applyEffect, currentSegment } from './state.js'
@@ -46,11 +48,14 @@ const SCRATCH_BYTES_MAX = 4 * 1024 * 1024
 
 export function writeBatch(log: LogState, plan: BatchPlan): DiskOp[] {
   assertIdle(log)
-  const size = plan.items.reduce((sum, item) => sum + RECORD_OVERHEAD_BYTES + payloadBytes(item), 0)
+  const size = plan.items.reduce(
+    (sum, item) => sum + RECORD_OVERHEAD_BYTES + writtenAs(item, log.options.cipher).length,
+    0,
+  )
   const target = targetSegment(log, size + RECORD_OVERHEAD_BYTES + BEGIN_BYTES)
   const cursor = openCursor(log, target, size + RECORD_OVERHEAD_BYTES + BEGIN_BYTES)
   putBegin(cursor, size, plan.items.length)
-  const effects = plan.items.map(item => putItem(cursor, item))
+  const effects = plan.items.map(item => putItem(cursor, item, log.options.cipher))
   log.planned = {
     effects,
     ...landing(cursor, target),
@@ -234,11 +239,14 @@ function putWatermark(cursor: Cursor, at: number, offset: number, length: number
   cursor.bytes.writeUInt32BE(crc32(cursor.bytes.subarray(at, end), cursor.salt), end)
 }
 
-function putItem(cursor: Cursor, item: LogItem): LogEffect {
+function putItem(cursor: Cursor, item: LogItem, cipher: DiskCipher | null): LogEffect {
   const { segment, chain } = cursor
   const offset = cursor.start + cursor.at
-  const length = payloadBytes(item)
-  putRecord(cursor, item.kind, itemGroup(item), length, at => putPayload(cursor.bytes, at, item))
+  const written = writtenAs(item, cipher)
+  const { length } = written
+  putRecord(cursor, written.kind, itemGroup(item), length, at =>
+    putWritten(cursor.bytes, at, item, written, cipher),
+  )
   switch (item.kind) {
     case 'hardState':
       return { kind: 'hardState', group: item.group, hardState: item.hardState, segment }

@@ -50,6 +50,11 @@ export class EventStream {
     })
   }
 
+  /** How things are at this revision. */
+  state(revision: number, data: object, taken: () => void): void {
+    this.#write(`id: ${revision}\ndata: ${JSON.stringify(data)}\n\n`, taken)
+  }
+
   /** The client has everything up to this revision: it need not go back behind it, where history may be compacted. */
   passed(revision: number): void {
     this.#write(`id: ${revision}\n\n`)

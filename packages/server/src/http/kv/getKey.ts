@@ -28,10 +28,11 @@ async function getKey(exchange: Exchange, query: Query): Promise<Answer | null> 
       keysOnly: query.keys,
       limit: query.limit,
       revision: rev ?? 0,
+      maxAgeMs: query.maxAge,
       cursor: query.cursor,
     })
   const condition = conditionOf(request.headers)
-  const found = await readKey(calls, key, rev ?? 0)
+  const found = await readKey(calls, key, rev ?? 0, query.maxAge)
   return found.ok ? valueUnder(condition, found.value) : problemOf(found.error)
 }
 

@@ -1,5 +1,5 @@
 import { MalformedError } from '@kvorum/model'
-import { described, flag, optional, text, whole, type ValuesOf } from './shape.js'
+import { described, flag, optional, text, time, whole, type ValuesOf } from './shape.js'
 
 /** Where a client does not say how long it waits. */
 const WAIT_SECONDS = 60
@@ -22,6 +22,10 @@ export const QUERY = {
     'With `prefix`: the `cursor` of the page before.',
   ),
   rev: described(optional(whole(1, REVISION_MAX), null), 'The state at this revision, and not the newest.'),
+  maxAge: described(
+    optional(time, 0),
+    'Not the newest, but what is at most so old, such as `500ms`. This member answers by itself if it can; a learner, too.',
+  ),
   wait: described(
     optional(
       { ...seconds, read: (found, at) => (found === '' ? WAIT_SECONDS : seconds.read(found, at)) },
@@ -42,8 +46,8 @@ export type Query = ValuesOf<typeof QUERY>
 const NAMES = {
   watch: ['watch', 'prefix', 'after'],
   wait: ['wait', 'prefix', 'after'],
-  prefix: ['prefix', 'keys', 'limit', 'cursor', 'rev'],
-  value: ['rev'],
+  prefix: ['prefix', 'keys', 'limit', 'cursor', 'rev', 'maxAge'],
+  value: ['rev', 'maxAge'],
 } as const satisfies Readonly<Record<string, readonly (keyof Query)[]>>
 
 const LISTS = 'lists: ?prefix without ?wait and ?watch'
@@ -53,6 +57,7 @@ const MEANT_FOR: Readonly<Record<string, string>> = {
   limit: LISTS,
   cursor: LISTS,
   rev: 'what was there, not for changes: leave out ?wait and ?watch',
+  maxAge: 'what is there, not for changes: leave out ?wait and ?watch',
   after: '?wait and ?watch',
   wait: 'one answer, and ?watch for all that follow: leave one of them out',
 }

@@ -5,8 +5,8 @@ import { MalformedError } from '@kvorum/model'
  * long: it is shown the same path for all keys.
  */
 export const KEY_PATH = '/kv/key'
-/** Whether a path is one of this API, as it was sent or as it is routed. */
-export const isAboutKeys = (url: string): boolean => /^\/kv(?:[/?]|$)/.test(url)
+/** Whether a path is one of this API, with that of services, as it was sent or as it is routed. */
+export const isAboutKeys = (url: string): boolean => /^\/(?:kv|services)(?:[/?]|$)/.test(url)
 
 export const routedPath = (url: string): string => url.replace(/^\/kv\/[^?]*/, KEY_PATH)
 

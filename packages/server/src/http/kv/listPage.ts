@@ -1,7 +1,7 @@
 import { MalformedError, prefixRange, refuse, successor, type KeyValue, type Result } from '@kvorum/model'
 import { toClientRequest, type Init, type pb } from '@kvorum/protocol'
 import type { AnyUnary } from '../../rpc/registry.js'
-import { isLast, readRangePage, type RangePage } from '../../rpc/rangePages.js'
+import { isLast, pagesOf, readRangePage, type RangePage } from '../../rpc/rangePages.js'
 import type { RequestOf } from '../../rpc/handler.js'
 import { jsonAnswer, type Answer } from './answer.js'
 import { writtenBytes } from './bytes.js'
@@ -15,15 +15,15 @@ const RANGE = 'etcdserverpb.KV/Range'
 const PAGE_BYTES = 1024 * 1024
 
 /** The call Range, answered with as much as fits a page. */
-const PAGE: AnyUnary = {
+export const PAGE: AnyUnary = {
   ...unaryNamed(RANGE),
   handle: (edge, message, call): Promise<Result<RangePage>> => {
     const prepared = toClientRequest(RANGE, message as RequestOf<typeof RANGE>)
     if (!prepared.ok) return Promise.resolve(prepared)
     const { request } = prepared.value
     if (request.kind !== 'read' || request.op.kind !== 'range') return Promise.resolve(refuse('internal'))
-    const { op, serializable } = request
-    return readRangePage(edge, { op, serializable, pageBytes: PAGE_BYTES, before: 0 }, call)
+    const { op } = request
+    return readRangePage(edge, pagesOf({ ...request, op }, PAGE_BYTES), call)
   },
 }
 
@@ -33,6 +33,8 @@ export interface PageWish {
   readonly limit: number
   /** 0: now. */
   readonly revision: number
+  /** 0: no older than it has to be. */
+  readonly maxAgeMs: number
   /** Where the page before ended; null: the first one is asked for. */
   readonly cursor: string | null
 }
@@ -47,6 +49,7 @@ export async function readPage(calls: Calls, wish: PageWish): Promise<Answer> {
     revision: place?.revision ?? wish.revision,
     limit,
     keys_only: keysOnly,
+    max_age_ms: wish.maxAgeMs,
   }
   const page = await calls.run<RangePage>(PAGE, message)
   if (!page.ok) return problemOf(page.error)

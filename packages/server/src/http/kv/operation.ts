@@ -15,6 +15,8 @@ export interface Exchange {
   /** Aborts when the client has gone. */
   readonly signal: AbortSignal
   readonly key: Buffer
+  /** What stands in braces in the path of the operation; a key is in `key`. */
+  readonly path: Readonly<Record<string, string>>
   readonly body: Buffer
   /** Whoever calls it writes the answer himself. */
   readonly takeOver: () => ServerResponse
@@ -24,12 +26,21 @@ export interface Described {
   readonly description: string
   /** Schemas of a body by its type; absent: it has none. */
   readonly content?: Readonly<Record<string, JsonRecord>>
+  /** Of a body that is sent. */
+  readonly example?: string
 }
 
 /** One thing that can be done over HTTP: the routes are made from these, and so is the document about them. */
 export interface Operation<Query extends Fields = Fields> {
   readonly method: 'GET' | 'PUT' | 'DELETE' | 'POST'
-  readonly path: '/kv/{key}' | '/kv'
+  readonly path:
+    | '/kv/{key}'
+    | '/kv'
+    | '/cluster'
+    | '/cluster/events'
+    | '/services'
+    | '/services/{service}'
+    | '/services/{service}/{id}'
   readonly name: string
   readonly summary: string
   readonly query: Query

@@ -1,9 +1,9 @@
-import { isUtf8 } from 'node:buffer'
 import { LIMITS, MalformedError, prefixRange, refuse, type LeaseId, type OpReply } from '@kvorum/model'
 import { pb, type Init } from '@kvorum/protocol'
 import { jsonAnswer, type Answer } from './answer.js'
 import { transact } from './change.js'
 import { ENTRY, entryOf } from './entries.js'
+import { jsonIn, mayBeMeant } from './jsonBody.js'
 import { operation, type Exchange } from './operation.js'
 import { problem, problemOf } from './problem.js'
 import { rangeFields } from './reads.js'
@@ -69,7 +69,7 @@ const valueBytes = (replies: readonly OpReply[]): number =>
 async function postTransaction(exchange: Exchange): Promise<Answer> {
   const { calls, request, body } = exchange
   if (!mayBeMeant(request)) return problem('unsupportedMediaType', { detail: PAGES_SAY_JSON })
-  const wish = TRANSACTION.read(parsed(body), '')
+  const wish = TRANSACTION.read(jsonIn(body), '')
   const commit = (lease: LeaseId) =>
     transact(calls, {
       compare: wish.if.map(compareMessage),
@@ -86,23 +86,13 @@ async function postTransaction(exchange: Exchange): Promise<Answer> {
   return jsonAnswer({ revision }, { succeeded, results: responses.map(resultOf) })
 }
 
-function parsed(body: Buffer): unknown {
-  if (!isUtf8(body)) throw new MalformedError('the body is not UTF-8')
-  try {
-    return JSON.parse(body.toString('utf8'))
-  } catch {
-    throw new MalformedError('the body is not JSON')
-  }
-}
-
 const PAGES_SAY_JSON = 'Web pages have to send a transaction as application/json.'
 
-/**
- * A browser sends forms and plain text to other sites without asking them, with the password that its user gave it for them;
- * before it sends JSON it asks.
- */
-const mayBeMeant = ({ headers, headersDistinct }: Exchange['request']): boolean =>
-  headers.origin === undefined || /^application\/json\b/i.test(headersDistinct['content-type']?.[0] ?? '')
+const EXAMPLE = `{
+  "if": [{ "key": "greeting", "exists": false }],
+  "do": [{ "op": "put", "key": "greeting", "value": "hello" }],
+  "else": [{ "op": "get", "key": "greeting" }]
+}`
 
 export const POST_TRANSACTION = operation({
   method: 'POST',
@@ -111,7 +101,11 @@ export const POST_TRANSACTION = operation({
   summary: 'Several operations at one revision, if some keys are as they are expected to be',
   query: {},
   headers: {},
-  body: { description: 'The transaction.', content: { 'application/json': TRANSACTION.schema } },
+  body: {
+    description: 'The transaction.',
+    content: { 'application/json': TRANSACTION.schema },
+    example: EXAMPLE,
+  },
   answers: {
     200: {
       description: 'What came of it: `succeeded` says whether `do` was carried out, or `else`.',

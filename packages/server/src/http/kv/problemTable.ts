@@ -81,11 +81,21 @@ export const PROBLEMS: Partial<Readonly<Record<ProblemCode, ProblemKind>>> &
   leaderChanged: kind(503, 'The leader has changed meanwhile', TRY_AGAIN),
   stopped: kind(503, 'This member is stopping', 'Ask another member.'),
   timeout: kind(503, 'The cluster did not answer in time', TRY_AGAIN),
-  learner: kind(503, 'This member is still learning', 'Ask another member.'),
+  tooOld: kind(
+    503,
+    'This member may be further behind than `maxAge` allows',
+    'Ask another member: this one does not reach a majority. Or take older values with a larger `maxAge`.',
+  ),
+  learner: kind(503, 'This member is a learner', 'Ask another member, or read with `maxAge`.'),
   noSpace: kind(
     507,
     'The store is full',
     'Delete keys and compact, or raise --quota-backend-bytes; then disarm the alarm: kvorum alarm disarm.',
+  ),
+  quotaExceeded: kind(
+    507,
+    'A quota is used up',
+    'Delete keys, or raise the quota that `detail` names in --quotas.',
   ),
   diskFull: kind(507, 'The disk of the leader is full', 'Make room on it, or delete keys and compact.'),
 }

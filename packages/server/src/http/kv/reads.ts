@@ -17,9 +17,10 @@ export interface Found {
   readonly revision: number
 }
 
-/** `at`: a revision of the past; 0: now. */
-export async function readKey(calls: Calls, key: Uint8Array, at = 0): Promise<Result<Found>> {
-  const answer = await calls.ask('etcdserverpb.KV/Range', { key, range_end: EMPTY, revision: at })
+/** `at`: a revision of the past; 0: now. `maxAgeMs`: what is no older will do. */
+export async function readKey(calls: Calls, key: Uint8Array, at = 0, maxAgeMs = 0): Promise<Result<Found>> {
+  const message = { key, range_end: EMPTY, revision: at, max_age_ms: maxAgeMs }
+  const answer = await calls.ask('etcdserverpb.KV/Range', message)
   if (!answer.ok) return answer
   const { reply, header } = answer.value
   if (reply.kind !== 'op' || reply.op.kind !== 'range') return refuse('internal')

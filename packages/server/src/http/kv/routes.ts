@@ -5,6 +5,7 @@ import { bodyBytesMax, readBody } from '../body.js'
 import type { Answer } from './answer.js'
 import { callsOf } from './calls.js'
 import { DELETE_KEY } from './deleteKey.js'
+import { GET_CLUSTER, GET_EVENTS } from './getCluster.js'
 import { GET_KEY } from './getKey.js'
 import { KEY_PATH, keyIn } from './key.js'
 import { Listeners } from './listeners.js'
@@ -14,10 +15,20 @@ import { POST_TRANSACTION } from './postTransaction.js'
 import { problem, problemOf } from './problem.js'
 import { PUT_KEY } from './putKey.js'
 import { record } from './shape.js'
+import { SERVICE_OPERATIONS } from '../services/operations.js'
 
-export const OPERATIONS: readonly Operation[] = [GET_KEY, PUT_KEY, DELETE_KEY, POST_TRANSACTION]
+export const OPERATIONS: readonly Operation[] = [
+  GET_KEY,
+  PUT_KEY,
+  DELETE_KEY,
+  POST_TRANSACTION,
+  GET_CLUSTER,
+  GET_EVENTS,
+  ...SERVICE_OPERATIONS,
+]
 
-const routeOf = ({ path }: Operation): string => (path === '/kv' ? path : KEY_PATH)
+const routeOf = ({ path }: Operation): string =>
+  path === '/kv/{key}' ? KEY_PATH : path.replaceAll(/\{(\w+)\}/g, ':$1')
 
 /** What the operations of all requests share. */
 interface Shared {
@@ -51,14 +62,17 @@ export function addKeys(app: FastifyInstance, edge: Edge): void {
 function addRefusal(app: FastifyInstance, url: string, served: readonly Operation[]): void {
   const methods: string[] = served.map(({ method }) => method)
   if (methods.includes('GET')) methods.push('HEAD')
+  const detail = url.startsWith('/services') ? SERVICE_PLACES : PLACES
   app.route({
     method: ['GET', 'HEAD', 'PUT', 'DELETE', 'POST', 'PATCH'].filter(method => !methods.includes(method)),
     url,
     handler: (_request, reply) =>
-      send(reply, problem('methodNotAllowed', { headers: { allow: methods.join(', ') }, detail: PLACES })),
+      send(reply, problem('methodNotAllowed', { headers: { allow: methods.join(', ') }, detail })),
   })
 }
 
+const SERVICE_PLACES =
+  'Services are at /services, the instances of one at /services/<name>, and each is registered at /services/<name>/<id>.'
 const PLACES = 'Keys are at /kv/<key>, all keys at /kv/?prefix, and transactions are sent to /kv.'
 
 async function respond(
@@ -97,7 +111,7 @@ async function answerOf(
   const gone = new AbortController()
   reply.raw.once('close', () => gone.abort())
   const query = record(operation.query).read(request.query, '?')
-  const key = operation.path === '/kv' ? Buffer.alloc(0) : keyIn(request.originalUrl)
+  const key = operation.path === '/kv/{key}' ? keyIn(request.originalUrl) : Buffer.alloc(0)
   const body = await bodyOf(edge, operation, request)
   if (!body.ok) return problemOf(body.error)
   edge.metrics.calls.received(body.value.length)
@@ -108,6 +122,7 @@ async function answerOf(
     listeners,
     signal: gone.signal,
     key,
+    path: request.params as Exchange['path'],
     body: body.value,
     takeOver: () => {
       reply.hijack()

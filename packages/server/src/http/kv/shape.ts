@@ -1,5 +1,6 @@
 import { MalformedError } from '@kvorum/model'
 import type { JsonRecord } from '@kvorum/protocol'
+import { milliseconds } from '../../config/duration.js'
 
 /** What is expected at one place of a request: `read` takes it as it came, `schema` tells people and programs. */
 export interface Shape<Value> {
@@ -54,6 +55,17 @@ export const text = (pattern: RegExp, expected: string): Shape<string> =>
     if (typeof found !== 'string' || !pattern.test(found)) throw wrong(where, expected)
     return found
   })
+
+/** As Go writes times, or in seconds. In milliseconds. */
+export const time: Shape<number> = shape(
+  { type: 'string', pattern: '^[0-9.]+(ms|s|m|h)?$' },
+  (found, where) => {
+    const written = String(found).trim().toLowerCase()
+    const ms = milliseconds(/^[0-9.]+$/.test(written) ? `${written}s` : written)
+    if (!Number.isSafeInteger(ms)) throw wrong(where, 'a time such as 500ms or 2s')
+    return ms
+  },
+)
 
 export const list = <Value>(item: Shape<Value>): Shape<readonly Value[]> =>
   shape({ type: 'array', items: item.schema }, (found, where) => {

@@ -13,7 +13,7 @@ function requestOf(form) {
   for (const field of form.querySelectorAll('[data-in]')) {
     const value = valueOf(field)
     const place = field.dataset.in
-    if (place === 'path') path = path.replace('{key}', () => encodeURIComponent(value))
+    if (place === 'path') path = path.replace('{' + field.name + '}', () => encodeURIComponent(value))
     if (place === 'body') body = value
     if (place === 'query' && value !== '') query.set(field.name, value)
     if (place === 'header' && value !== '') headers[field.name] = value

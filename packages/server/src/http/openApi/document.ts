@@ -8,13 +8,15 @@ const ABOUT =
   'Keys and values of kvorum over HTTP. A value is the body as it stands, and its ETag is the revision of its last change. ' +
   'Beside it there is the API of etcd, over gRPC and below /v3.'
 
-const KEY: JsonRecord = {
-  name: 'key',
-  in: 'path',
-  required: true,
-  description: 'Any bytes, percent-encoded where they are not text; slashes are part of it.',
-  schema: { type: 'string' },
+/** What stands in braces in paths. */
+export const PATH_FIELDS: Readonly<Record<string, string>> = {
+  key: 'Any bytes, percent-encoded where they are not text; slashes are part of it.',
+  service: 'The name of a service.',
+  id: 'Tells the instances of a service apart.',
 }
+
+export const fieldsIn = (path: string): readonly string[] =>
+  [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!)
 
 /** The OpenAPI document of these operations. */
 export const documentOf = (operations: readonly Operation[]): JsonRecord => ({
@@ -43,7 +45,13 @@ const pathItem = ({ name, summary, path, query, headers, body, answers }: Operat
   operationId: name,
   summary,
   parameters: [
-    ...(path.includes('{key}') ? [KEY] : []),
+    ...fieldsIn(path).map(name => ({
+      name,
+      in: 'path',
+      required: true,
+      description: PATH_FIELDS[name]!,
+      schema: { type: 'string' },
+    })),
     ...Object.entries(query).map(([parameter, { schema }]) => {
       const { description = '', ...plain } = schema
       return { name: parameter, in: 'query', description, schema: plain }

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
 import type { JsonRecord } from '@kvorum/protocol'
-import type { Operation } from '../kv/operation.js'
+import type { Described, Operation } from '../kv/operation.js'
 import { PROBLEMS } from '../kv/problemTable.js'
 import { SCRIPT, STYLE } from './browser.js'
+import { fieldsIn, PATH_FIELDS } from './document.js'
 
 const hashOf = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
 
@@ -55,12 +56,12 @@ const formOf = (operation: Operation): string => {
   return `<details${method === 'GET' ? ' open' : ''}><summary><code>${method} ${path}</code> ${safe(summary)}</summary>
 <form data-method="${method}" data-path="${path}" data-type="${type}">
 ${[
-  path.includes('{key}') ? field('path', 'key', 'As it is: the page encodes it.') : '',
+  ...fieldsIn(path).map(name => field('path', name, `${PATH_FIELDS[name]} The page encodes it.`)),
   ...Object.entries(query).map(([name, { schema }]) =>
     field('query', name, schema.description ?? '', schema),
   ),
   ...Object.entries(headers).map(([name, description]) => field('header', name, description)),
-  body === undefined ? '' : bodyField(body.description, type),
+  body === undefined ? '' : bodyField(body),
 ].join('\n')}
 <button>Send</button>
 </form></details>`
@@ -72,11 +73,5 @@ const field = (place: string, name: string, description: unknown, schema: JsonRe
   return `<label><code>${name}</code><input data-in="${place}" name="${name}"${kind}${hint}><span>${prose(description)}</span></label>`
 }
 
-const EXAMPLE = `{
-  "if": [{ "key": "greeting", "exists": false }],
-  "do": [{ "op": "put", "key": "greeting", "value": "hello" }],
-  "else": [{ "op": "get", "key": "greeting" }]
-}`
-
-const bodyField = (description: string, type: string): string =>
-  `<label>body<textarea data-in="body" spellcheck="false" rows="6">${type === 'application/json' ? safe(EXAMPLE) : ''}</textarea><span>${prose(description)}</span></label>`
+const bodyField = ({ description, example = '' }: Described): string =>
+  `<label>body<textarea data-in="body" spellcheck="false" rows="6">${safe(example)}</textarea><span>${prose(description)}</span></label>`

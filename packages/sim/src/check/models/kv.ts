@@ -19,8 +19,17 @@ import type { SequentialModel } from '../model.js'
 /** What a client of the store asks; the operations are the API's own. */
 export type KvRequest =
   | { readonly kind: 'write'; readonly op: PutOp | DeleteOp | TxnOp }
-  | { readonly kind: 'read'; readonly op: RangeOp | TxnOp; readonly serializable: boolean }
+  | {
+      readonly kind: 'read'
+      readonly op: RangeOp | TxnOp
+      readonly serializable: boolean
+      readonly maxAgeMs?: number
+    }
   | { readonly kind: 'leaseRevoke'; readonly lease: LeaseId }
+
+/** A read that need not have the newest. */
+export const mayBeOld = (request: KvRequest): boolean =>
+  request.kind === 'read' && (request.serializable || request.maxAgeMs !== undefined)
 
 export interface KvResult {
   /** Of the answer's header. */

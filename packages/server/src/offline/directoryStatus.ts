@@ -1,9 +1,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { GroupId, Index, Term } from '@kvorum/model'
-import { FileDisk, glanceAtLog } from '@kvorum/storage'
-import { STORE } from './foundData.js'
-import { SnapshotError } from './snapshot/sourceFile.js'
+import { openStoredLog } from './storedLog.js'
 
 /** What a member's data directory says of itself, also while the member runs. */
 export interface DirectoryStatus {
@@ -22,29 +20,20 @@ export interface DirectoryStatus {
 }
 
 /** Reads the log and changes nothing. Throws SnapshotError where there is none, or none that can be read. */
-export async function directoryStatus(dataDir: string): Promise<DirectoryStatus> {
-  const disk = new FileDisk(join(dataDir, STORE, 'log'))
-  try {
-    const { recovered, later } = await glanceAtLog(disk)
-    if (recovered === null) throw new SnapshotError(`The log of ${dataDir} cannot be read.`)
-    if (recovered.kind === 'refused') throw new SnapshotError(later ?? recovered.reason)
-    if (recovered.kind === 'fresh')
-      throw new SnapshotError(`${dataDir} has no log: its member has never run.`)
-    const { clusterId, nodeId } = recovered.log.identity
-    return {
-      memberId: nodeId,
-      clusterId,
-      starts: recovered.boot?.boot ?? 0,
-      groups: recovered.groups.map(({ group, hardState, lastIndex }) => ({
-        group,
-        term: hardState.term,
-        commit: hardState.commit,
-        lastIndex,
-      })),
-      bytes: bytesBelow(dataDir),
-    }
-  } finally {
-    await disk.close()
+export async function directoryStatus(dataDir: string, keyFile = ''): Promise<DirectoryStatus> {
+  const { log, boot, groups, reader } = await openStoredLog(dataDir, keyFile)
+  await reader.close()
+  return {
+    memberId: log.identity.nodeId,
+    clusterId: log.identity.clusterId,
+    starts: boot?.boot ?? 0,
+    groups: groups.map(({ group, hardState: { term, commit }, lastIndex }) => ({
+      group,
+      term,
+      commit,
+      lastIndex,
+    })),
+    bytes: bytesBelow(dataDir),
   }
 }
 

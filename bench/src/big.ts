@@ -1,0 +1,38 @@
+import { parseArgs } from 'node:util'
+import { manyKeys } from './big/keys.js'
+import { manyLeases } from './big/leases.js'
+import { manyWatchers } from './big/watchers.js'
+import { Clusters } from './clusters.js'
+import { machineLine } from './machine.js'
+import { positive } from './options.js'
+
+/** Many keys, watchers and leases, each beside a small number of them in the same run. */
+const USAGE = `npm run bench:big -- [options]
+  --only NAME     keys, watchers or leases
+  --keys N        compared with a hundredth of them (10000000; needs 15 GB of disk)
+  --watchers N    of one key, compared with a tenth of them (10000)
+  --leases N      that end within a second, compared with a tenth of them (100000)`
+
+const TRIALS = { watchers: manyWatchers, leases: manyLeases, keys: manyKeys }
+
+const { values } = parseArgs({
+  options: {
+    only: { type: 'string' },
+    keys: { type: 'string', default: '10000000' },
+    watchers: { type: 'string', default: '10000' },
+    leases: { type: 'string', default: '100000' },
+    help: { type: 'boolean', default: false },
+  },
+})
+const names = (['watchers', 'leases', 'keys'] as const).filter(name => name === (values.only ?? name))
+if (values.help || names.length === 0) {
+  console.log(USAGE)
+  process.exitCode = values.help ? 0 : 2
+} else {
+  const clusters = new Clusters()
+  console.log(`${machineLine()}. Three members, one shard.`)
+  for (const name of names) {
+    console.log(`\n${await TRIALS[name](clusters, positive(name, values[name]))}`)
+    await clusters.closeAll()
+  }
+}

@@ -1,0 +1,79 @@
+import type { Revision } from '@kvorum/model'
+import { fileNameOf, noteNameOf, type Piece } from './piece.js'
+import { BackupError } from './place.js'
+
+/**
+ * The files that restore `revision`: a full one, and the changes after it. Users and leases come from the last of them, so
+ * that is the earliest possible one that was taken at `time` or later. Throws BackupError if something is missing.
+ */
+export function chainTo(pieces: readonly Piece[], revision: Revision, time = 0): readonly Piece[] {
+  const newest = pieces.at(-1)
+  if (newest === undefined) throw new BackupError('There is no backup here.')
+  let problem: string | undefined
+  for (const [end, piece] of pieces.entries()) {
+    if (piece.revision < revision || piece.takenAt < time) continue
+    const chain = chainEndingAt(pieces, end)
+    if (typeof chain !== 'string' && chain[0]!.since <= revision) return chain
+    problem ??= typeof chain === 'string' ? chain : notCovered(pieces, chain[0]!)
+  }
+  throw new BackupError(problem ?? `The backup ends at revision ${newest.revision}, before ${revision}.`)
+}
+
+/** From the last full file up to the one at this index. A string says why they do not form a chain. */
+export function chainEndingAt(pieces: readonly Piece[], end: number): readonly Piece[] | string {
+  for (let at = end; ; at--) {
+    const [piece, before] = [pieces[at]!, pieces[at - 1]]
+    if (piece.kind === 'full') return pieces.slice(at, end + 1)
+    if (before?.number !== piece.number - 1)
+      return `${missingBefore(piece)} ${fileNameOf(piece)} cannot be restored without it.`
+    if (piece.since !== before.revision) return `${fileNameOf(piece)} does not follow ${fileNameOf(before)}.`
+  }
+}
+
+const missingBefore = ({ number }: Piece): string =>
+  `Number ${number - 1} of the backup is missing: ${noteNameOf({ number: number - 1 })} is not there, or is damaged.`
+
+/** Why the revisions just before those of a full file cannot be restored. */
+function notCovered(pieces: readonly Piece[], full: Piece): string {
+  const before = pieces[pieces.indexOf(full) - 1]
+  if (before === undefined) return `The backup only goes back to revision ${full.since}.`
+  if (before.number !== full.number - 1) return missingBefore(full)
+  return `The changes between revision ${before.revision} and ${full.since} were compacted before they were backed up.`
+}
+
+export interface Stretch {
+  readonly first: Revision
+  readonly last: Revision
+}
+
+/** The revisions that the files cover. There is more than one stretch if history was compacted before it was backed up. */
+export function stretchesOf(pieces: readonly Piece[]): readonly Stretch[] {
+  const stretches: Stretch[] = []
+  for (const { since, revision } of pieces) {
+    const joined = since <= (stretches.at(-1)?.last ?? -1) + 1 ? stretches.pop() : undefined
+    stretches.push({ first: joined?.first ?? Math.max(1, since), last: revision })
+  }
+  return stretches
+}
+
+const written = (time: number): string => new Date(time).toISOString()
+
+/** The newest revision at a time. Throws BackupError if the backup does not cover that time. */
+export function revisionAt(pieces: readonly Piece[], time: number): Revision {
+  const last = pieces.at(-1)
+  if (last === undefined) throw new BackupError('There is no backup here.')
+  if (time > last.takenAt)
+    throw new BackupError(`The backup ends at ${written(last.takenAt)}, before ${written(time)}.`)
+  const at = pieces.findIndex(({ takenAt }) => takenAt >= time)
+  const [piece, before] = [pieces[at]!, pieces[at - 1]]
+  const known = [...piece.times, { revision: piece.revision, time: piece.takenAt }]
+  const found = known.findLast(each => each.time <= time)
+  if (found !== undefined) return Math.max(found.revision, before?.revision ?? 0)
+  if (before !== undefined && piece.since <= before.revision) return before.revision
+  const since = written(Math.min(known[0]!.time, piece.takenAt))
+  throw new BackupError(
+    before === undefined
+      ? `The backup only goes back to ${since}.`
+      : `The backup has nothing between ${written(before.takenAt)} and ${since}. ${notCovered(pieces, piece)}`,
+  )
+}

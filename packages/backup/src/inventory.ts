@@ -1,0 +1,53 @@
+import { decodePiece, fileNameOf, NEWER, noteNameOf, numberOf, type Piece } from './piece.js'
+import { BackupError, type Place } from './place.js'
+import { readUnfinished } from './unfinished.js'
+
+/** A file whose note is damaged or missing, so that it cannot be used. */
+export interface Flaw {
+  readonly number: number
+  readonly problem: string
+}
+
+/** Both lists are oldest first. */
+export interface Inventory {
+  readonly pieces: readonly Piece[]
+  readonly flaws: readonly Flaw[]
+}
+
+/** What a place holds. Throws BackupError if a file is from a newer version, or from another cluster than the rest. */
+export async function inventoryOf(place: Place): Promise<Inventory> {
+  const numbers = new Set((await place.names()).flatMap(name => numberOf(name) ?? []))
+  const unfinished = numberOf((await readUnfinished(place))?.name ?? '')
+  const pieces: Piece[] = []
+  const flaws: Flaw[] = []
+  for (const number of [...numbers].sort((a, b) => a - b)) {
+    const name = noteNameOf({ number })
+    const text = await place.readNote(name)
+    if (text === null && number === unfinished) continue
+    const piece = text === null ? 'is missing' : decodePiece(text)
+    if (piece === NEWER) throw new BackupError(`${name} in ${place.name} ${NEWER}.`)
+    if (typeof piece !== 'string' && piece.number === number) pieces.push(piece)
+    else
+      flaws.push({
+        number,
+        problem: `${name} in ${place.name} ${typeof piece === 'string' ? piece : 'was renamed'}.`,
+      })
+  }
+  checkOneCluster(pieces)
+  return { pieces, flaws }
+}
+
+export const piecesIn = async (place: Place): Promise<readonly Piece[]> => (await inventoryOf(place)).pieces
+
+/** The last file, if it cannot be used. The backup then ends earlier than its owner expects. */
+export const flawAtEnd = ({ pieces, flaws }: Inventory): Flaw | undefined =>
+  flaws.findLast(({ number }) => number > (pieces.at(-1)?.number ?? 0))
+
+function checkOneCluster([first, ...rest]: readonly Piece[]): void {
+  const other = rest.find(({ cluster }) => cluster !== first!.cluster)
+  if (other !== undefined)
+    throw new BackupError(
+      `${fileNameOf(first!)} is from cluster ${first!.cluster}, but ${fileNameOf(other)} is from cluster ${other.cluster}. ` +
+        'Keep the backups of each cluster in a directory of their own.',
+    )
+}

@@ -1,0 +1,232 @@
+import { resolve } from 'node:path'
+import { Folder, UNFINISHED } from '../folder.js'
+import { LockedError } from '../lock.js'
+import { decodePiece, numberOfNote } from '../piece.js'
+import { BackupError, type NewFile, type Place, type Unlock } from '../place.js'
+import type { ReadableFile } from '../readableFile.js'
+import { BLOCKS_MAX, type Code } from './erasure.js'
+import { BLOCK_BYTES, checksumOf, CRC_BYTES, encodeEnd } from './shareFormat.js'
+import { openShare, SpreadFile, type Share } from './spreadFile.js'
+import { sealed, SpreadWriter } from './spreadWriter.js'
+
+export const SHARE = '.share'
+const SEALED_BYTES = CRC_BYTES + BLOCK_BYTES
+
+/** A backup over several directories, best on disks or machines of their own: some of them may be lost. */
+export class Spread implements Place {
+  readonly name: string
+  readonly #folders: readonly Folder[]
+  readonly #code: Code | null
+  readonly #told: (problem: string) => void
+
+  /** `code`: null where nothing is written. `told`: a directory fails, and the others are enough. */
+  constructor(paths: readonly string[], code: Code | null, told: (problem: string) => void) {
+    this.name = paths.join(', ')
+    this.#folders = paths.map(path => new Folder(path))
+    this.#code = code
+    this.#told = told
+    const twice = paths.find((path, at) => paths.findIndex(other => resolve(other) === resolve(path)) < at)
+    if (twice !== undefined) throw new BackupError(`The directory ${twice} is given twice.`)
+    if (code === null) return
+    const shares = code.data + code.parity
+    if (shares !== paths.length || shares > BLOCKS_MAX)
+      throw new BackupError(
+        `${code.data} and ${code.parity} shares need ${shares} directories (the maximum is ${BLOCKS_MAX}), but ${paths.length} were given.`,
+      )
+  }
+
+  async lock(): Promise<Unlock> {
+    const held: Unlock[] = []
+    const unlock = async (): Promise<void> => void (await Promise.all(held.map(each => each())))
+    for (const folder of this.#folders) {
+      try {
+        held.push(await folder.lock())
+      } catch (error) {
+        // A directory that fails is reported when its share is written.
+        if (!(error instanceof LockedError)) continue
+        await unlock()
+        throw error
+      }
+    }
+    return unlock
+  }
+
+  async names(): Promise<readonly string[]> {
+    const all = await Promise.all(this.#folders.map(folder => folder.names().catch(() => [])))
+    const names = all.flat().map(name => (name.endsWith(SHARE) ? name.slice(0, -SHARE.length) : name))
+    return [...new Set(names)].toSorted()
+  }
+
+  async create(name: string, resume = false): Promise<NewFile> {
+    if (this.#code === null) throw new BackupError(`${this.name} was opened for reading.`)
+    const stripes = resume ? await this.#stripesLeft(name) : 0
+    const targets = await Promise.all(
+      this.#folders.map(folder =>
+        folder.create(name + SHARE, stripes > 0, stripes * SEALED_BYTES).catch(this.#leftOut),
+      ),
+    )
+    try {
+      return new SpreadWriter(this.#code, targets, this.#told, stripes)
+    } catch (error) {
+      await Promise.all(targets.map(async target => target?.leave(false)))
+      throw error
+    }
+  }
+
+  /** Stripes that an interrupted attempt has left intact in every directory. */
+  async #stripesLeft(name: string): Promise<number> {
+    const counts = await Promise.all(
+      this.#folders.map((folder, index) =>
+        intactBlocks(folder, name + SHARE + UNFINISHED, index).catch(() => 0),
+      ),
+    )
+    return Math.min(...counts)
+  }
+
+  async open(name: string): Promise<SpreadFile> {
+    const found = await Promise.all(this.#folders.map(folder => shareIn(folder, name)))
+    const shares = found.filter(share => share !== null)
+    const file = new SpreadFile(name, shares)
+    for (const share of shares) if (!file.shares.includes(share)) await share.file.close()
+    return file
+  }
+
+  async remove(name: string): Promise<void> {
+    for (const folder of this.#folders)
+      await Promise.all([folder.remove(name), folder.remove(name + SHARE)]).catch(this.#leftOut)
+  }
+
+  /** An intact copy if there is one; of several, the one that most directories have. */
+  async readNote(name: string): Promise<string | null> {
+    const found = (await this.#copiesOf(name)).filter(text => text !== null)
+    const count = (text: string): number => found.filter(each => each === text).length
+    const ranked = found.toSorted((a, b) => count(b) - count(a))
+    return ranked.find(isIntact) ?? ranked[0] ?? null
+  }
+
+  #copiesOf(name: string): Promise<(string | null)[]> {
+    return Promise.all(this.#folders.map(folder => folder.readNote(name).catch(() => null)))
+  }
+
+  async writeNote(name: string, text: string): Promise<void> {
+    const results = await Promise.all(
+      this.#folders.map(folder => folder.writeNote(name, text).catch(this.#leftOut)),
+    )
+    if (results.every(result => result === null))
+      throw new BackupError(`${name} cannot be written to any of ${this.name}.`)
+  }
+
+  /** The copies of notes that are missing or damaged, a line each. Throws if a directory belongs to another backup. */
+  async examineNotes(mend: boolean): Promise<readonly string[]> {
+    const bad: { folder: Folder; name: string; text: string; state: string }[] = []
+    for (const name of await this.names()) {
+      const text = numberOfNote(name) === null ? null : await this.readNote(name)
+      if (text === null || !isIntact(text)) continue
+      for (const [at, copy] of (await this.#copiesOf(name)).entries()) {
+        const folder = this.#folders[at]!
+        if (copy === text) continue
+        if (copy !== null && isIntact(copy))
+          throw new BackupError(`${folder.name}/${name} belongs to another backup. Leave that directory out.`)
+        bad.push({ folder, name, text, state: copy === null ? 'missing' : 'damaged' })
+      }
+    }
+    if (mend) for (const { folder, name, text } of bad) await folder.writeNote(name, text)
+    return bad.map(({ folder, name, state }) => `${folder.name}/${name} is ${state}.`)
+  }
+
+  /** What is wrong with the shares of a file, a line for each. `mend`: they are made anew. */
+  async examine(name: string, mend: boolean): Promise<readonly string[]> {
+    const file = await this.open(name)
+    try {
+      const bad = new Set(file.shares.flatMap((share, index) => (share === null ? [index] : [])))
+      for (let stripe = 0; stripe < file.stripes; stripe++)
+        for (const [index, block] of (await file.blocksOf(stripe)).entries())
+          if (block === null) bad.add(index)
+      const numbers = [...bad].sort((a, b) => a - b)
+      const empty = this.#withoutShare(file)
+      const lines = numbers.map(index =>
+        describe(name, file, index, file.shares[index] === null ? empty.shift() : undefined),
+      )
+      if (mend && numbers.length > 0) await this.#rebuild(name, file, numbers)
+      return lines
+    } finally {
+      await file.close()
+    }
+  }
+
+  async #rebuild(name: string, file: SpreadFile, bad: readonly number[]): Promise<void> {
+    const folders = this.#foldersFor(name, file, bad)
+    const targets = await Promise.all(folders.map(folder => folder.create(name + SHARE, false)))
+    for (let stripe = 0; stripe < file.stripes; stripe++) {
+      const blocks = file.whole(await file.blocksOf(stripe))
+      await Promise.all(bad.map((index, at) => targets[at]!.write(sealed(blocks[index]!, stripe, index))))
+    }
+    for (const [at, index] of bad.entries()) {
+      await targets[at]!.write(encodeEnd({ ...file.end, index }))
+      await targets[at]!.finish()
+    }
+  }
+
+  /** A damaged share is replaced where it is; a lost one goes where there is none. */
+  #foldersFor(name: string, file: SpreadFile, bad: readonly number[]): readonly Folder[] {
+    const empty = this.#withoutShare(file)
+    const lost = bad.filter(index => file.shares[index] === null)
+    if (empty.length < lost.length)
+      throw new BackupError(
+        `To rebuild the shares of ${name}, give ${file.shares.length} directories. New ones may be empty.`,
+      )
+    return bad.map(index => {
+      const share = file.shares[index] ?? null
+      return share === null ? empty.shift()! : this.#folders.find(folder => isIn(folder, share))!
+    })
+  }
+
+  #withoutShare(file: SpreadFile): Folder[] {
+    return this.#folders.filter(folder => !file.shares.some(share => isIn(folder, share)))
+  }
+
+  readonly #leftOut = (error: unknown): null => {
+    if (!(error instanceof BackupError)) throw error
+    this.#told(error.message)
+    return null
+  }
+}
+
+const isIn = (folder: Folder, share: Share | null): boolean =>
+  share?.path.startsWith(`${folder.name}/`) === true
+
+async function shareIn(folder: Folder, name: string): Promise<Share | null> {
+  const file: ReadableFile | null = await folder.open(name + SHARE).catch(() => null)
+  if (file === null) return null
+  const share = await openShare(`${folder.name}/${name}${SHARE}`, file)
+  if (share === null) await file.close()
+  return share
+}
+
+/** `folder`: where a lost share should have been, if that directory was given. */
+function describe(name: string, { shares }: SpreadFile, index: number, folder: Folder | undefined): string {
+  const share = shares[index] ?? null
+  if (share !== null) return `${share.path} is damaged.`
+  return folder === undefined
+    ? `Share ${index + 1} of ${shares.length} of ${name} is in none of these directories.`
+    : `${folder.name}/${name}${SHARE} is missing, cut short or unreadable.`
+}
+
+const isIntact = (note: string): boolean => typeof decodePiece(note) !== 'string'
+
+/** How many full blocks at the start of a file are those of the share with this index. */
+async function intactBlocks(folder: Folder, name: string, index: number): Promise<number> {
+  const file = await folder.open(name)
+  try {
+    for (let stripe = 0; ; stripe++) {
+      const bytes = await file.read(stripe * SEALED_BYTES, SEALED_BYTES)
+      if (
+        bytes.length < SEALED_BYTES ||
+        bytes.readUInt32BE() !== checksumOf(bytes.subarray(CRC_BYTES), stripe, index)
+      )
+        return stripe
+    }
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,181 @@
+import type { Revision } from '@kvorum/model'
+import { hashAtEnd } from './checkFile.js'
+import { whyNotExtend } from './extend.js'
+import { flawAtEnd, inventoryOf, type Inventory } from './inventory.js'
+import { encodePiece, fileNameOf, noteNameOf, type Piece, type RevisionTime } from './piece.js'
+import { BackupError, type NewFile, type Place } from './place.js'
+import type { ReadableFile } from './readableFile.js'
+import { readUnfinished, UNFINISHED, type Unfinished } from './unfinished.js'
+
+/** A file on its way from a cluster. */
+export interface Incoming extends Pick<Piece, 'cluster' | 'since' | 'revision' | 'bytes'> {
+  /** By this name the cluster knows it for a while, should it have to be sent again. */
+  readonly file: string
+  /** It has everything, and not only changes. */
+  readonly whole: boolean
+  readonly times: readonly RevisionTime[]
+  readonly blobs: AsyncIterable<Uint8Array>
+  /** Nothing more is read, whether all of it was or not. */
+  close(): Promise<void>
+}
+
+/** Part of a file that was fetched by an earlier try. */
+export interface Begun {
+  readonly file: string
+  readonly offset: number
+}
+
+/** `since`: only the changes after this revision; 0: everything. 'compacted': they are not all there any more. */
+export type Fetch = (since: Revision, begun: Begun | null) => Promise<Incoming | 'compacted'>
+
+/** What lies on the disks instead of the file: an encrypted one, say. */
+export interface Disguise {
+  writer(file: Pick<NewFile, 'write'>): { write(bytes: Uint8Array): Promise<void>; end(): Promise<void> }
+  /** Throws where it cannot be read. */
+  reader(name: string, file: ReadableFile): Promise<ReadableFile>
+}
+
+export interface Taking {
+  readonly place: Place
+  readonly fetch: Fetch
+  /** Everything, also where the changes would do. */
+  readonly full: boolean
+  /** Null: files lie there as they come. */
+  readonly disguise: Disguise | null
+  readonly now: () => number
+  readonly warn: (problem: string) => void
+  readonly told?: (got: number, all: number) => void
+}
+
+/** Adds a file to a backup: fetched, written, read again, and only then noted. */
+export async function takePiece(taking: Taking): Promise<Piece> {
+  const unlock = await taking.place.lock()
+  try {
+    return await addPiece(taking)
+  } finally {
+    await unlock()
+  }
+}
+
+/** The revision after which changes are fetched; 0: everything. */
+async function startOf({ place, full, disguise, warn }: Taking, inventory: Inventory): Promise<Revision> {
+  const last = inventory.pieces.at(-1)
+  if (last?.encrypted === true && disguise === null)
+    throw new BackupError(
+      `The backup in ${place.name} is encrypted. Add --encryption-key-file, or use another directory.`,
+    )
+  if (full) return 0
+  const problem = await whyNotExtend(place, inventory, disguise)
+  if (problem === null) return last?.revision ?? 0
+  warn(`${problem} Taking a full backup.`)
+  return 0
+}
+
+async function addPiece(taking: Taking): Promise<Piece> {
+  const { place, now } = taking
+  const inventory = await inventoryOf(place)
+  const last = inventory.pieces.at(-1)
+  const number = ((flawAtEnd(inventory) ?? last)?.number ?? 0) + 1
+  const since = await startOf(taking, inventory)
+  const left = await unfinishedIn(taking, since)
+  const askedAt = now()
+  const incoming = await fetchOne(taking, since, left)
+  const { cluster, revision, bytes, times } = incoming
+  const about = { number, kind: incoming.whole ? 'full' : 'changes' } as const
+  const name = fileNameOf(about)
+  const isResumed = incoming.file === left?.file
+  const takenAt = isResumed ? left.takenAt : askedAt
+  try {
+    checkFits(place, last, incoming)
+    if (left !== null && !isResumed) await (await place.create(left.name, false)).leave(false)
+    await write(taking, { name, file: incoming.file, since, takenAt }, incoming, isResumed)
+  } finally {
+    await incoming.close()
+  }
+  const sha256 = await readAgain(taking, name)
+  const encrypted = taking.disguise !== null
+  const piece: Piece = {
+    ...about,
+    cluster,
+    since: incoming.since,
+    revision,
+    takenAt,
+    bytes,
+    sha256,
+    encrypted,
+    times,
+  }
+  await place.writeNote(noteNameOf(piece), encodePiece(piece))
+  await place.remove(UNFINISHED)
+  return piece
+}
+
+async function fetchOne({ fetch }: Taking, since: Revision, left: Left | null): Promise<Incoming> {
+  const incoming = await fetch(since, left)
+  const other = incoming === 'compacted' ? await fetch(0, null) : incoming
+  if (other !== 'compacted') return other
+  throw new BackupError('The cluster was compacted during the backup. Try again.')
+}
+
+function checkFits(place: Place, last: Piece | undefined, { cluster, revision }: Incoming): void {
+  if (last === undefined) return
+  if (last.cluster !== cluster)
+    throw new BackupError(
+      `${place.name} holds a backup of cluster ${last.cluster}, but this is cluster ${cluster}. Use another directory.`,
+    )
+  if (revision < last.revision)
+    throw new BackupError(
+      `This member is at revision ${revision}, behind the backup, which ends at ${last.revision}. Use another member, or another directory if the cluster was restored.`,
+    )
+}
+
+type Left = Begun & Pick<Unfinished, 'name' | 'takenAt'>
+
+/** What an interrupted try has left, if the same is fetched again. Encrypted files are begun anew. */
+async function unfinishedIn({ place, disguise }: Taking, since: Revision): Promise<Left | null> {
+  const unfinished = await readUnfinished(place)
+  if (unfinished === null) return null
+  const { name, file, takenAt } = unfinished
+  const part = await place.create(name, disguise === null && file !== '' && unfinished.since === since)
+  await part.leave(part.kept > 0)
+  return part.kept === 0 ? null : { name, file, takenAt, offset: part.kept }
+}
+
+async function write(
+  { place, disguise, told = () => undefined }: Taking,
+  unfinished: Unfinished,
+  { bytes, blobs }: Incoming,
+  isResumed: boolean,
+): Promise<void> {
+  const file = await place.create(unfinished.name, isResumed)
+  const mayGoOn = disguise === null
+  try {
+    await place.writeNote(UNFINISHED, JSON.stringify(mayGoOn ? unfinished : { ...unfinished, file: '' }))
+    const writer = disguise?.writer(file) ?? { write: blob => file.write(blob), end: () => Promise.resolve() }
+    let got = file.kept
+    for await (const blob of blobs) {
+      await writer.write(blob)
+      got += blob.length
+      told(got, bytes)
+    }
+    if (got !== bytes) throw new BackupError(`Only ${got} of ${bytes} bytes have arrived.`)
+    await writer.end()
+    await file.finish()
+  } catch (error) {
+    await file.leave(mayGoOn)
+    throw error
+  }
+}
+
+/** What the disks have counts, and not what was meant to be there. */
+async function readAgain({ place, disguise }: Taking, name: string): Promise<string> {
+  const stored = await place.open(name)
+  try {
+    const hash = await hashAtEnd((await disguise?.reader(name, stored)) ?? stored)
+    if (hash !== null) return hash
+  } finally {
+    await stored.close()
+  }
+  await place.remove(name)
+  throw new BackupError(`${name} was damaged on its way to ${place.name}. Try again.`)
+}

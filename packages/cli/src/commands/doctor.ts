@@ -1,0 +1,37 @@
+import type { ClusterReport, Finding } from '@kvorum/model'
+import { defineClientCommand } from '../command.js'
+import { DONE, FAILED } from '../exitStatus.js'
+import { createPrinter } from '../format/printer.js'
+import { accepted } from '../parsed.js'
+import { withConnection } from '../session.js'
+import { NO_FLAGS } from './verb.js'
+
+const lineOf = ({ severity, member, text, next }: Finding): string =>
+  `${severity === 'critical' ? 'CRITICAL' : 'Warning'}: ${member === '' ? '' : `${member}: `}${text}\n  ${next}`
+
+export const doctor = defineClientCommand<typeof NO_FLAGS, null>({
+  name: 'doctor',
+  usage: '[flags]',
+  summary: 'Looks for what is wrong with the cluster or soon will be, and says what helps.',
+  details:
+    'It asks one member, which asks the others: about disks, processors, clocks, certificates, the network between each\n' +
+    'pair, the quota, watchers and busy shards. The status is 0 if it finds nothing, and 1 otherwise. Where there are users,\n' +
+    'it needs the role root.',
+  flags: NO_FLAGS,
+  formats: ['simple', 'json'],
+  rest: { least: 0, most: 0 },
+  prepare: () => accepted(null),
+  run: (io, globals) =>
+    withConnection(io, globals, async connection => {
+      const { json } = await connection.call('kvorum.v1.Report/Cluster', {})
+      const { findings, members } = JSON.parse(json) as ClusterReport
+      const out = createPrinter(io, globals)
+      if (out.format === 'json') out.line(JSON.stringify(findings))
+      else if (findings.length > 0) out.line(findings.map(lineOf).join('\n'))
+      else
+        out.line(
+          `Nothing is wrong with the ${members.length === 1 ? 'member' : `${members.length} members`}.`,
+        )
+      return findings.length === 0 ? DONE : FAILED
+    }),
+})

@@ -1,0 +1,139 @@
+import { defineClientCommand, type Command } from '../command.js'
+import { DONE, FAILED } from '../exitStatus.js'
+import { toggle } from '../flag.js'
+import { quote } from '../format/quote.js'
+import { ESCAPED_FLAG, givenBytes, keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
+import { pairLine } from '../lines/pairLine.js'
+import { accepted, rejected } from '../parsed.js'
+import { differences, type Difference } from '../past/differences.js'
+import { moment, revisionOf, type Moment } from '../past/moment.js'
+import { Reverter } from '../past/revert.js'
+import { versionsOf, type Version } from '../past/versions.js'
+import { withConnection } from '../session.js'
+
+const history = defineClientCommand<typeof ESCAPED_FLAG, Uint8Array>({
+  name: 'history',
+  usage: '<key> [flags]',
+  summary: 'Prints every version of a key since the last compaction, the newest first.',
+  details:
+    'The first word of a line is the revision, for get --rev. With -w json each line is an object; a deletion has no value.',
+  flags: ESCAPED_FLAG,
+  rest: { least: 1, most: 1, areBytes: true },
+  formats: ['simple', 'json'],
+  prepare: ({ rest, flags }) => givenBytes(rest[0]!, flags),
+  run: (io, globals, key) =>
+    withConnection(io, globals, async connection => {
+      const { versions, compacted } = await versionsOf(connection, key)
+      const line = globals['write-out'] === 'json' ? versionJson : versionText
+      for (const version of versions.toReversed()) io.write(`${line(version)}\n`)
+      if (compacted > 0) io.say(`The history before revision ${compacted} has been compacted.`)
+    }),
+})
+
+const versionText = ({ revision, kv }: Version): string =>
+  kv === null ? `${revision}  deleted` : `${revision}  version ${kv.version}  ${quote(kv.value)}`
+
+const versionJson = ({ revision, kv }: Version): string => {
+  if (kv === null) return JSON.stringify({ revision })
+  const { value } = JSON.parse(pairLine(kv)) as { value: unknown }
+  return JSON.stringify({ revision, version: kv.version, value })
+}
+
+const DIFF_FLAGS = {
+  ...RANGE_FLAGS,
+  from: moment('The earlier revision, or a time.'),
+  to: moment('The later revision, or a time. Default: the newest.'),
+} as const
+
+interface Compared {
+  readonly range: RequestedRange
+  readonly from: Moment
+  readonly to: Moment
+}
+
+const NEWEST: Moment = { kind: 'revision', revision: 0 }
+
+const isMissing = (when: Moment | null): when is null =>
+  when === null || (when.kind === 'revision' && when.revision === 0)
+
+const diff = defineClientCommand<typeof DIFF_FLAGS, Compared>({
+  name: 'diff',
+  usage: '<key> [range-end] --from <revision or time> [flags]',
+  summary: 'Prints the keys that differ between two revisions or times.',
+  details:
+    'Lines have the format of kvorum export, with "- " before the old value and "+ " before the new one.\n' +
+    'The status is 0 whether there are differences or not.',
+  flags: DIFF_FLAGS,
+  rest: { least: 1, most: 2, areBytes: true },
+  formats: ['simple'],
+  prepare: args => {
+    const range = keyRange(args)
+    const { from, to } = args.flags
+    if (!range.ok) return range
+    if (isMissing(from)) return rejected('--from is missing: the revision or time to compare with')
+    return accepted({ range: range.value, from, to: to ?? NEWEST })
+  },
+  run: (io, globals, { range, from, to }) =>
+    withConnection(io, globals, async connection => {
+      const [older, newer] = [
+        await revisionOf(connection, from, range.key),
+        await revisionOf(connection, to, range.key),
+      ]
+      for await (const difference of differences(connection, range, older, newer))
+        io.write(linesOf(difference))
+    }),
+})
+
+const linesOf = ({ before, after }: Difference): string =>
+  (before === null ? '' : `- ${pairLine(before)}\n`) + (after === null ? '' : `+ ${pairLine(after)}\n`)
+
+const REVERT_FLAGS = {
+  ...RANGE_FLAGS,
+  to: moment('The revision to go back to, or a time.'),
+  'dry-run': toggle('Print what would change, as kvorum diff does, and change nothing.'),
+} as const
+
+interface Reverted {
+  readonly range: RequestedRange
+  readonly to: Moment
+  readonly isTrial: boolean
+}
+
+const revert = defineClientCommand<typeof REVERT_FLAGS, Reverted>({
+  name: 'revert',
+  usage: '<key> [range-end] --to <revision or time> [flags]',
+  summary: 'Sets keys back to an earlier revision or time, and deletes keys that were created since.',
+  details:
+    'Up to 100 keys change at once, more in several steps. Keys that somebody else changes meanwhile stay as they are,\n' +
+    'and the status is 1. A key gets its old lease back, unless that has ended.',
+  flags: REVERT_FLAGS,
+  rest: { least: 1, most: 2, areBytes: true },
+  formats: ['simple'],
+  prepare: args => {
+    const range = keyRange(args)
+    if (!range.ok) return range
+    const { to } = args.flags
+    if (isMissing(to)) return rejected('--to is missing: the revision or time to go back to')
+    return accepted({ range: range.value, to, isTrial: args.flags['dry-run'] })
+  },
+  run: (io, globals, { range, to: when, isTrial }) =>
+    withConnection(io, globals, async connection => {
+      const to = await revisionOf(connection, when, range.key)
+      const reverter = new Reverter(connection)
+      for await (const difference of differences(connection, range, to, 0)) {
+        if (isTrial) io.write(linesOf({ ...difference, before: difference.after, after: difference.before }))
+        else await reverter.take(difference)
+      }
+      if (isTrial) return DONE
+      await reverter.flush()
+      const { reverted, changedMeanwhile } = reverter
+      io.say(`Reverted ${reverted} ${reverted === 1 ? 'key' : 'keys'} to revision ${to}.`)
+      for (const key of reverter.withoutLease)
+        io.say(`Warning: ${quote(key)} will no longer expire, because its lease has ended.`)
+      for (const key of changedMeanwhile)
+        io.say(`Skipped, because another client has just changed it: ${quote(key)}`)
+      return changedMeanwhile.length === 0 ? DONE : FAILED
+    }),
+})
+
+export const pastCommands: readonly Command[] = [history, diff, revert]

@@ -1,0 +1,198 @@
+import type { Init, pb } from '@kvorum/protocol'
+import { KvorumError } from '@kvorum/client'
+import type { WatchControl } from '../connection.js'
+import { byRevision, opOf, reasonOf, sizeOf, TXN_BYTES_MAX, type MirrorPlan, type Told } from './mirror.js'
+import type { Position } from './position.js'
+import { differences, isPosition, type Side } from './reconcile.js'
+
+type Op = Init<pb.RequestOp>
+
+export interface LastingPlan extends MirrorPlan {
+  /** The destination's keys in the range may be replaced when the mirror begins. */
+  readonly replaces: boolean
+  /** How often everything is compared; 0: never. */
+  readonly compareMs: number
+}
+
+export interface LastingTold extends Told {
+  /** Everything up to this revision of the source is there. */
+  upToDate(revision: number): void
+  /** Everything was compared, and so many keys had to be corrected. */
+  compared(corrected: number): void
+  readonly now: () => number
+}
+
+/** The position of a mirror that has not copied everything yet. */
+const BEGUN = 0
+/** How often the source is asked how far it is. */
+const ASK_MS = 5_000
+/** A position that only moves because other keys change is not worth more writes than this. */
+const SAVE_MS = 60_000
+
+/**
+ * A mirror that goes on where it was after a restart of anything. Where the source's history has been compacted, it compares
+ * everything instead, and corrects what differs.
+ */
+export class LastingMirror {
+  readonly #source: Side
+  readonly #destination: Side
+  readonly #plan: LastingPlan
+  readonly #position: Position
+  readonly #told: LastingTold
+  #compareAt: number
+  #savedAt: number
+
+  constructor(source: Side, destination: Side, plan: LastingPlan, position: Position, told: LastingTold) {
+    this.#source = source
+    this.#destination = destination
+    this.#plan = plan
+    this.#position = position
+    this.#told = told
+    this.#savedAt = told.now()
+    this.#compareAt = this.#savedAt + plan.compareMs
+  }
+
+  /** Rejects when it cannot go on. */
+  async run(): Promise<never> {
+    await this.#position.read()
+    if (this.#position.revision === null) {
+      await this.#checkEmpty()
+      // From now on what is there is the mirror's own, also if it ends before everything is copied.
+      await this.#write([], BEGUN)
+    }
+    if (this.#position.revision === BEGUN) await this.#correctAll()
+    for (;;) {
+      await this.#follow(this.#position.revision! + 1)
+      this.#told.compared(await this.#correctAll())
+    }
+  }
+
+  async #checkEmpty(): Promise<void> {
+    if (this.#plan.replaces) return
+    const { connection, range } = this.#destination
+    const { count } = await connection.call('etcdserverpb.KV/Range', { ...range, count_only: true })
+    if (count > 0)
+      throw new Error(
+        `the destination already has ${count} ${count === 1 ? 'key' : 'keys'} there; give --replace if the mirror may overwrite and delete them`,
+      )
+  }
+
+  async #newest(): Promise<number> {
+    const { connection, range } = this.#source
+    const { header } = await connection.call('etcdserverpb.KV/Range', { ...range, count_only: true })
+    return header!.revision
+  }
+
+  /** Until the history from there on is gone. */
+  async #follow(from: number): Promise<void> {
+    const { connection, range } = this.#source
+    const control: WatchControl = { askProgress: null }
+    const timer = setInterval(() => control.askProgress?.(), ASK_MS)
+    try {
+      for await (const response of connection.watch({ ...range, start_revision: from }, control)) {
+        if (response.canceled && response.compact_revision > 0) return
+        if (response.canceled) throw new Error(reasonOf(response))
+        for (const events of byRevision(response.events)) {
+          const copied = events.filter(({ kv }) => !isPosition(this.#plan.target(kv!.key)))
+          await this.#write(
+            copied.map(event => opOf(event, this.#plan)),
+            events[0]!.kv!.mod_revision,
+          )
+        }
+        if (response.events.length === 0) await this.#passed(response.header?.revision ?? 0)
+        await this.#compare()
+      }
+    } finally {
+      clearInterval(timer)
+    }
+    throw new Error('the source has ended the watch')
+  }
+
+  /** Nothing else has changed up to there. */
+  async #passed(revision: number): Promise<void> {
+    if (revision < this.#position.revision!) return
+    this.#told.upToDate(revision)
+    const now = this.#told.now()
+    if (revision === this.#position.revision || now - this.#savedAt < SAVE_MS) return
+    await this.#write([], revision)
+  }
+
+  async #compare(): Promise<void> {
+    const { compareMs } = this.#plan
+    if (compareMs === 0 || this.#told.now() < this.#compareAt) return
+    const { corrected, isWhole } = await this.#correct(this.#position.revision!)
+    // Where its revision was compacted, the next comparison sees to the rest.
+    if (isWhole || corrected > 0) this.#told.compared(corrected)
+    this.#compareAt = this.#told.now() + compareMs
+  }
+
+  /** As the source is now. Where that is compacted before the end, it begins again, with less to do. */
+  async #correctAll(): Promise<number> {
+    for (let corrected = 0; ;) {
+      const pass = await this.#correct(await this.#newest())
+      corrected += pass.corrected
+      if (pass.isWhole) return corrected
+    }
+  }
+
+  /** Makes the destination what the source was at this revision, unless that is compacted before the end. */
+  async #correct(revision: number): Promise<{ readonly corrected: number; readonly isWhole: boolean }> {
+    const { target, opsMax } = this.#plan
+    let corrected = 0
+    let part: Op[] = []
+    let bytes = 0
+    try {
+      for await (const op of differences(this.#source, this.#destination, target, revision)) {
+        part.push(op)
+        bytes += sizeOf(op)
+        if (part.length < opsMax - 1 && bytes < TXN_BYTES_MAX) continue
+        await this.#write(part, null)
+        corrected += part.length
+        part = []
+        bytes = 0
+      }
+    } catch (error) {
+      if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error
+      return { corrected, isWhole: false }
+    }
+    await this.#write(part, revision)
+    return { corrected: corrected + part.length, isWhole: true }
+  }
+
+  /** In one transaction, or in several where they are too many; `revision` is reached with the last one. */
+  async #write(ops: readonly Op[], revision: number | null): Promise<void> {
+    const parts = partsOf(ops, this.#plan.opsMax - 1)
+    for (const [i, part] of parts.entries()) {
+      await this.#untilWritten(part, i === parts.length - 1 ? revision : null)
+      if (part.length > 0) this.#told.copied(part.length, null)
+    }
+    this.#savedAt = this.#told.now()
+  }
+
+  async #untilWritten(part: readonly Op[], revision: number | null): Promise<void> {
+    for (let failures = 1; ; failures++) {
+      try {
+        return await this.#position.write(part, revision)
+      } catch (error) {
+        if (!(error instanceof KvorumError) || !(error.retryable || error.indeterminate)) throw error
+        await this.#told.again(error.message, failures)
+      }
+    }
+  }
+}
+
+/** At least one, which may be empty. */
+function partsOf(ops: readonly Op[], opsMax: number): Op[][] {
+  const parts: Op[][] = [[]]
+  let bytes = 0
+  for (const op of ops) {
+    const last = parts.at(-1)!
+    if (last.length > 0 && (last.length >= opsMax || bytes + sizeOf(op) > TXN_BYTES_MAX)) {
+      parts.push([])
+      bytes = 0
+    }
+    parts.at(-1)!.push(op)
+    bytes += sizeOf(op)
+  }
+  return parts
+}

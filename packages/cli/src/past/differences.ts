@@ -1,0 +1,63 @@
+import { compareBytes, concatBytes } from '@kvorum/model'
+import type { pb } from '@kvorum/protocol'
+import type { Connection } from '../connection.js'
+import type { RequestedRange } from '../keyRange.js'
+
+const PAGE_KEYS = 1000
+const ZERO = Uint8Array.of(0)
+
+/** The keys of a range in their order, a page at a time, all as of one revision; 0: the newest. */
+export async function* pagesOf(
+  connection: Connection,
+  { key, range_end }: RequestedRange,
+  asOf = 0,
+): AsyncGenerator<pb.RangeResponse, void, undefined> {
+  const isOne = range_end.length === 0
+  for (let [from, revision] = [key, asOf]; ;) {
+    const request = { key: from, range_end, revision, limit: PAGE_KEYS }
+    const page = await connection.call('etcdserverpb.KV/Range', request)
+    yield page
+    if (!page.more || isOne) return
+    revision ||= page.header?.revision ?? 0
+    from = concatBytes(page.kvs.at(-1)!.key, ZERO)
+  }
+}
+
+/** A key that is not the same at two revisions; null: it was not there. */
+export interface Difference {
+  readonly key: Uint8Array
+  readonly before: pb.KeyValue | null
+  readonly after: pb.KeyValue | null
+}
+
+/** In the order of the keys. A key that was written again with the same value is no difference. */
+export async function* differences(
+  connection: Connection,
+  range: RequestedRange,
+  from: number,
+  to: number,
+): AsyncGenerator<Difference, void, undefined> {
+  const [older, newer] = [keysOf(connection, range, from), keysOf(connection, range, to)]
+  let [before, after] = [await next(older), await next(newer)]
+  while (before !== null || after !== null) {
+    const order = before === null ? 1 : after === null ? -1 : compareBytes(before.key, after.key)
+    const { key } = (order <= 0 ? before : after)!
+    const found = { key, before: order <= 0 ? before : null, after: order >= 0 ? after : null }
+    if (order !== 0 || compareBytes(before!.value, after!.value) !== 0) yield found
+    if (order <= 0) before = await next(older)
+    if (order >= 0) after = await next(newer)
+  }
+}
+
+export async function* keysOf(
+  connection: Connection,
+  range: RequestedRange,
+  revision: number,
+): AsyncGenerator<pb.KeyValue, void, undefined> {
+  for await (const page of pagesOf(connection, range, revision)) yield* page.kvs
+}
+
+export async function next(keys: AsyncGenerator<pb.KeyValue, void, undefined>): Promise<pb.KeyValue | null> {
+  const { done, value } = await keys.next()
+  return done === true ? null : value
+}

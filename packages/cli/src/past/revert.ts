@@ -1,0 +1,82 @@
+import { KvorumError } from '@kvorum/client'
+import { pb, type Init } from '@kvorum/protocol'
+import type { Connection } from '../connection.js'
+import type { Difference } from './differences.js'
+
+const TXN_KEYS = 100
+const TXN_BYTES = 512 * 1024
+
+/** Takes differences back: a few at a time, each on the condition that nobody has changed its key meanwhile. */
+export class Reverter {
+  reverted = 0
+  /** Keys that were left as they are. */
+  readonly changedMeanwhile: Uint8Array[] = []
+  /** Keys that were written without the lease that they had. */
+  readonly withoutLease: Uint8Array[] = []
+  readonly #endedLeases = new Set<bigint>()
+  readonly #connection: Connection
+  #waiting: Difference[] = []
+  #bytes = 0
+
+  constructor(connection: Connection) {
+    this.#connection = connection
+  }
+
+  async take(difference: Difference): Promise<void> {
+    const bytes = difference.key.length + (difference.before?.value.length ?? 0)
+    if (this.#waiting.length === TXN_KEYS || this.#bytes + bytes > TXN_BYTES) await this.flush()
+    this.#waiting.push(difference)
+    this.#bytes += bytes
+  }
+
+  async flush(): Promise<void> {
+    const group = this.#waiting
+    this.#waiting = []
+    this.#bytes = 0
+    if (group.length === 0 || (await this.#write(group))) return
+    // Somebody has changed one of them: the others are not to suffer for it.
+    if (group.length === 1) this.changedMeanwhile.push(group[0]!.key)
+    else for (const each of group) if (!(await this.#write([each]))) this.changedMeanwhile.push(each.key)
+  }
+
+  async #write(group: readonly Difference[]): Promise<boolean> {
+    const hasLost = ({ before }: Difference): boolean =>
+      before !== null && this.#endedLeases.has(before.lease)
+    try {
+      const { succeeded } = await this.#connection.call('etcdserverpb.KV/Txn', {
+        compare: group.map(isUnchanged),
+        success: group.map(each => takingBack(each, hasLost(each))),
+      })
+      if (!succeeded) return false
+    } catch (error) {
+      const isLease = error instanceof KvorumError && error.code === 'ERR_KV_LEASE_NOT_FOUND'
+      if (isLease && (await this.#findEndedLeases(group))) return this.#write(group)
+      throw error
+    }
+    this.reverted += group.length
+    this.withoutLease.push(...group.filter(hasLost).map(({ key }) => key))
+    return true
+  }
+
+  /** Whether there is one that was not known. */
+  async #findEndedLeases(group: readonly Difference[]): Promise<boolean> {
+    const known = this.#endedLeases.size
+    for (const ID of new Set(group.map(({ before }) => before?.lease ?? 0n))) {
+      if (ID === 0n || this.#endedLeases.has(ID)) continue
+      const { TTL } = await this.#connection.call('etcdserverpb.Lease/LeaseTimeToLive', { ID })
+      if (TTL < 0) this.#endedLeases.add(ID)
+    }
+    return this.#endedLeases.size > known
+  }
+}
+
+const isUnchanged = ({ key, after }: Difference): Init<pb.Compare> => ({
+  key,
+  target: pb.CompareCompareTarget.MOD,
+  mod_revision: after?.mod_revision ?? 0,
+})
+
+const takingBack = ({ key, before }: Difference, hasLostLease: boolean): Init<pb.RequestOp> =>
+  before === null
+    ? { request_delete_range: { key } }
+    : { request_put: { key, value: before.value, lease: hasLostLease ? 0n : before.lease } }

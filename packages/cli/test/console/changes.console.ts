@@ -1,0 +1,112 @@
+import t from 'tap'
+import { connect } from '@kvorum/client'
+import { Cluster } from '../process/cluster.js'
+import { openConsole, startBrowser } from './browser.js'
+
+t.setTimeout(600_000)
+
+const browser = await startBrowser()
+t.teardown(() => browser.close())
+
+t.test('keys are written, changed and deleted, and their history is there until it is compacted', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  const db = await connect({ endpoints: cluster.endpoints })
+  t.teardown(() => db.close())
+  const { page, errors, picture } = await openConsole(t, browser, url, { view: 'keys' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const shows = (value: string): Promise<void> => page.locator('pre', { hasText: value }).waitFor()
+
+  await page.getByRole('link', { name: 'New key' }).click()
+  await page.getByLabel('Key', { exact: true }).fill('app/config')
+  await page.getByLabel('Value').fill('one')
+  await button('Save').click()
+  await shows('one')
+  t.equal((await db.get('app/config'))?.text(), 'one')
+
+  await button('Change').click()
+  await page.getByLabel('Value').fill('{"two":2}')
+  await button('Save').click()
+  await page.getByText('Version 2').waitFor()
+  t.equal((await db.get('app/config'))?.text(), '{"two":2}')
+
+  await button('Change').click()
+  await db.put('app/config', 'three')
+  await page.getByLabel('Value').fill('mine')
+  await button('Save').click()
+  await page.getByText('Somebody has changed the key meanwhile').waitFor()
+  t.equal((await db.get('app/config'))?.text(), 'three', 'nobody is overwritten')
+  await button('Cancel').click()
+  await button('Newest').click()
+  await shows('three')
+
+  await button('Version before').click()
+  await shows('"two": 2')
+  await button('Version before').click()
+  await shows('one')
+  await picture('history')
+  await button('Version before').click()
+  await page.getByText('There was no such key at revision').waitFor()
+
+  const { modRevision } = (await db.get('app/config'))!
+  await db.compact(modRevision)
+  await button('Newest').click()
+  await shows('three')
+  await button('Version before').click()
+  await page.getByText('has been compacted').waitFor()
+  await button('Newest').click()
+
+  await button('Delete').click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).click()
+  await page.getByText('There are no keys').waitFor()
+  t.equal(await db.get('app/config'), null)
+  t.strictSame(errors, [])
+})
+
+t.test('a lease is revoked with its keys, and an alarm is switched off', async t => {
+  const cluster = await Cluster.start(t, {
+    nodes: 1,
+    flags: ['--console=read-write', `--quota-backend-bytes=${4 * 1024 * 1024}`],
+  })
+  const url = cluster.endpoints[0]!
+  await fetch(`${url}/kv/session/a?ttl=600`, { method: 'PUT', body: 'x' })
+  const { page, errors, lightAndDark } = await openConsole(t, browser, url, { view: 'leases' })
+  await page.getByRole('link', { name: 'session/a' }).waitFor()
+  await page.getByRole('button', { name: 'Revoke' }).click()
+  await page.getByText('This deletes 1 key.').waitFor()
+  await page.getByRole('dialog').getByRole('button', { name: 'Revoke' }).click()
+  await page.getByText('0 leases').waitFor()
+  t.equal((await fetch(`${url}/kv/session/a`)).status, 404)
+
+  const fill = async (): Promise<number> =>
+    (await fetch(`${url}/kv/filler`, { method: 'PUT', body: 'x'.repeat(500_000) })).status
+  while ((await fill()) !== 507);
+  await page.getByRole('link', { name: 'Overview', exact: true }).click()
+  const notice = page.getByRole('listitem').filter({ hasText: 'Writes are refused: n1' })
+  await notice.waitFor()
+  await page.getByText('The member serves; 1 problem').waitFor()
+  await lightAndDark('full-quota')
+  const { revision } = (await (await fetch(`${url}/kv/?prefix&keys`)).json()) as { revision: number }
+  await fetch(`${url}/v3/kv/compaction`, {
+    method: 'POST',
+    body: JSON.stringify({ revision, physical: true }),
+  })
+  await notice.getByRole('button', { name: 'Switch alarm off' }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Switch alarm off' }).click()
+  await notice.waitFor({ state: 'detached' })
+  t.equal(await fill(), 204, 'there is room again')
+  t.strictSame(errors, [])
+})
+
+t.test('read-only, it offers no changes', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1 })
+  const url = cluster.endpoints[0]!
+  await fetch(`${url}/kv/a?ttl=600`, { method: 'PUT', body: 'x' })
+  const { page } = await openConsole(t, browser, url, { view: 'keys?new=1&key=a' })
+  await page.locator('pre', { hasText: 'x' }).waitFor()
+  for (const name of ['Change', 'Delete', 'Save'])
+    t.equal(await page.getByRole('button', { name, exact: true }).count(), 0, name)
+  await page.getByRole('link', { name: 'Leases', exact: true }).click()
+  await page.getByRole('link', { name: 'a', exact: true }).waitFor()
+  t.equal(await page.getByRole('button', { name: 'Revoke' }).count(), 0)
+})

@@ -1,0 +1,96 @@
+import { KvorumError } from '@kvorum/client'
+import t from 'tap'
+import { fetchFrom } from '#src/backup/fetch.js'
+import { parseArguments } from '#src/arguments.js'
+import { GLOBALS, type GlobalValues } from '#src/globals.js'
+import { timeOf } from '#src/past/moment.js'
+import { record } from './fakes.js'
+
+/** As the clock here shows it. */
+const here = (text: string): number => new Date(text).getTime()
+const NOW = here('2026-03-10T14:30:00')
+
+t.test('times as people write them', async t => {
+  const same: Readonly<Record<string, number>> = {
+    '2026-03-01 14:05': here('2026-03-01T14:05'),
+    '2026-03-01T14:05:06': here('2026-03-01T14:05:06'),
+    '2026-03-01t14:05:06,5z': Date.UTC(2026, 2, 1, 14, 5, 6, 500),
+    ' 2026-03-01 14:05 UTC ': Date.UTC(2026, 2, 1, 14, 5),
+    '2026-03-01 14:05 +0130': Date.UTC(2026, 2, 1, 12, 35),
+    '2026-03-01T14:05:00-05:00': Date.UTC(2026, 2, 1, 19, 5),
+    '2026-03-01': here('2026-03-01T00:00'),
+    'Sun Mar  1 14:05:06 UTC 2026': Date.UTC(2026, 2, 1, 14, 5, 6),
+    'Sun, 01 Mar 2026 14:05:06 GMT': Date.UTC(2026, 2, 1, 14, 5, 6),
+    '14:05': here('2026-03-10T14:05'),
+    '14:45:10': here('2026-03-09T14:45:10'),
+    '9:00': here('2026-03-10T09:00'),
+    '5pm': here('2026-03-09T17:00'),
+    '12:15 AM': here('2026-03-10T00:15'),
+    'yesterday 9:00': here('2026-03-09T09:00'),
+    'Today at 15:00': here('2026-03-10T15:00'),
+    '2026-03-01 9:05': here('2026-03-01T09:05'),
+    '2026-03-01 14:05:00+01': Date.UTC(2026, 2, 1, 13, 5),
+    '10 minutes ago': NOW - 600_000,
+    '1 hour 30 mins ago': NOW - 5_400_000,
+    now: NOW,
+    '10m': NOW - 600_000,
+    '1h30m ago': NOW - 5_400_000,
+    '2 D': NOW - 172_800_000,
+  }
+  for (const [text, time] of Object.entries(same)) t.equal(timeOf(text)?.(NOW), time, text)
+  t.equal(timeOf('14:05 UTC')?.(Date.UTC(2026, 2, 10, 14)), Date.UTC(2026, 2, 9, 14, 5))
+  const wrong = [
+    '',
+    '13pm',
+    '1 5m',
+    '2 months ago',
+    '25:00',
+    '2026-02-30',
+    '2026-13-01',
+    '01/02/2026',
+    '1772373900',
+    'yesterday',
+    '10',
+  ]
+  for (const text of wrong) t.equal(timeOf(text), null, text)
+})
+
+function globals(...argv: string[]): GlobalValues {
+  const parsed = parseArguments(GLOBALS, argv)
+  if (!parsed.ok) throw new Error(parsed.reason)
+  return parsed.value.flags as GlobalValues
+}
+
+const blob = (text: string) => ({ blob: Buffer.from(text).toString('base64') })
+const LOST = new KvorumError('ERR_KV_UNAVAILABLE', 'lost')
+
+t.test('a file whose connection is lost is fetched to its end', async t => {
+  const head = { file: 'f', bytes: '6', revision: '9', whole: true }
+  const { io, calls, connects } = record({
+    past: [[head, blob('ab'), LOST], [LOST], [{ ...head, offset: '2' }, blob('cd'), blob('ef')]],
+  })
+  const incoming = await fetchFrom(io, globals('--endpoints=a:1,b:2'))(0, null)
+  if (incoming === 'compacted') throw new Error('it is there')
+  t.match(incoming, { file: 'a:1 f', bytes: 6, revision: 9, whole: true })
+  const parts: Uint8Array[] = []
+  for await (const part of incoming.blobs) parts.push(part)
+  t.equal(Buffer.concat(parts).toString(), 'abcdef')
+  t.match(calls.at(-1), { request: { file: 'f', offset: 2 } })
+  t.strictSame(
+    connects.map(({ endpoints }) => endpoints),
+    [['a:1'], ['a:1'], ['a:1']],
+    'no other member has it',
+  )
+})
+
+t.test('the next member is asked where one is behind the backup', async t => {
+  const { io } = record({ past: [[{ revision: '4' }], [{ file: 'f', revision: '7' }]] })
+  t.match(await fetchFrom(io, globals('--endpoints=a:1,b:2'))(5, null), { file: 'b:2 f' })
+  const behind = record({ past: [[{ revision: '4' }]] })
+  await t.rejects(
+    fetchFrom(behind.io, globals('--endpoints=a:1'))(5, null),
+    /is at revision 4, behind the backup/,
+  )
+  const compacted = record({ past: [[new KvorumError('ERR_KV_COMPACTED', 'gone')]] })
+  t.equal(await fetchFrom(compacted.io, globals('--endpoints=a:1'))(5, null), 'compacted')
+})

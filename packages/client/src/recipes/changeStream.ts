@@ -1,0 +1,205 @@
+import { concatBytes, fromUtf8, utf8 } from '@kvorum/model'
+import type { Entry } from '../entry.js'
+import { invalid, KvorumError } from '../error.js'
+import type { Bytes, Keys } from '../keys.js'
+import type { Keyspace } from '../keyspace.js'
+import { oneOf } from '../operations.js'
+import { checkNames } from '../optionNames.js'
+import type { WatchBatch, WatchEvent } from '../watch.js'
+import { takeLock, type Lock, type LockOptions } from './lock.js'
+import { again, folderOf } from './place.js'
+
+export interface ChangeStreamOptions {
+  /** Where a new stream begins: with all keys that are there, or with the next change. Default: `keys`. */
+  readonly begin?: 'keys' | 'now'
+  /** Only puts, or only deletes; the server leaves out the others. */
+  readonly only?: 'put' | 'delete'
+  /** Seconds after which another process can take over if this one is gone. Default: 10. */
+  readonly ttl?: number
+  /** Ends the stream; the iterator then rejects with the signal's reason. */
+  readonly signal?: AbortSignal
+}
+
+/**
+ * A watch with a place of its own in the store. After a restart, of the program or of any server, it goes on behind the last
+ * batch that was done. Every change comes at least once, in order, to one process at a time; others wait to take over.
+ *
+ *     <name>/consumer/<lease>   who reads it, as in a lock
+ *     <name>/position           the revision up to which everything is done
+ */
+export class ChangeStream implements AsyncIterable<ChangeBatch> {
+  readonly #db: Keyspace
+  readonly #folder: Uint8Array
+  readonly #name: Uint8Array
+  readonly #position: Uint8Array
+  readonly #keys: Keys
+  readonly #options: ChangeStreamOptions
+
+  /** @internal */
+  constructor(db: Keyspace, name: Bytes, keys: Keys, options: ChangeStreamOptions) {
+    checkNames('changeStream', options)
+    if (options.begin !== undefined) oneOf('begin', BEGINNINGS, options.begin)
+    const folder = folderOf('the name of a change stream', name)
+    this.#db = db
+    this.#folder = folder
+    this.#name = concatBytes(folder, utf8('consumer'))
+    this.#position = concatBytes(folder, utf8('position'))
+    this.#keys = keys
+    this.#options = options
+  }
+
+  /** The revision up to which everything is done; null: nobody has read the stream yet. */
+  async position(): Promise<number | null> {
+    const entry = await this.#db.get(this.#position)
+    return entry === null ? null : revisionIn(entry)
+  }
+
+  /** Lets the next reader begin after `revision`; null: as a new stream. Not while somebody reads it. */
+  async moveTo(revision: number | null): Promise<void> {
+    const { signal } = this.#options
+    const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
+    try {
+      const db = this.#db.fenced(lock)
+      if (revision === null) await again(this.#db, () => db.delete(this.#position), signal)
+      else await this.#save(lock, revision)
+    } finally {
+      await lock.release()
+    }
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<ChangeBatch, void, undefined> {
+    const { signal: own } = this.#options
+    const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
+    const signal = own === undefined ? lock.signal : AbortSignal.any([own, lock.signal])
+    try {
+      let done = await this.position()
+      if (done === null && this.#options.begin === 'now') {
+        done = (await this.#db.range(this.#position, { signal })).revision
+        // From here on nothing is left out, even if this process ends before the first change.
+        await this.#save(lock, done)
+      }
+      const reading: Reading = { lock, signal, handedOut: 0, done: 0 }
+      for (;;) {
+        try {
+          if (done === null) done = yield* this.#existing(reading)
+          yield* this.#changes(reading, done + 1)
+          return
+        } catch (error) {
+          if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error
+          done = null
+        }
+      }
+    } finally {
+      await lock.release().catch(() => undefined)
+    }
+  }
+
+  /** All keys as they stand. Only the last batch counts as done: a reader that stops before it gets them all again. */
+  async *#existing(reading: Reading): AsyncGenerator<ChangeBatch, number, undefined> {
+    const { signal } = reading
+    const { revision } = await this.#db.range(this.#position, { signal })
+    if (this.#options.only === 'delete') return revision
+    let events: WatchEvent[] = []
+    for await (const entry of this.#db.entries(this.#keys, { revision, signal })) {
+      if (this.#isOwn(entry)) continue
+      if (events.length === BATCH_EVENTS) {
+        yield this.#batch(reading, { revision, events }, 'keys')
+        events = []
+      }
+      events.push({ kind: 'put', revision: entry.modRevision, entry, previous: null })
+    }
+    yield this.#batch(reading, { revision, events }, 'lastKeys')
+    return revision
+  }
+
+  async *#changes(reading: Reading, from: number): AsyncGenerator<ChangeBatch, void, undefined> {
+    const { only } = this.#options
+    const options = {
+      from,
+      signal: reading.signal,
+      progress: true,
+      ...(only === undefined ? {} : { only }),
+    }
+    for await (const { revision, events } of this.#db.watch(this.#keys, options).batches()) {
+      // A stream of all keys would never end with what it writes itself.
+      const others = events.filter(({ entry }) => !this.#isOwn(entry))
+      // While other keys change and are compacted, the position of a quiet stream goes on, too.
+      if (events.length === 0 && reading.done >= reading.handedOut) await this.#done(reading, revision)
+      if (others.length > 0) yield this.#batch(reading, { revision, events: others }, 'changes')
+    }
+  }
+
+  #batch(reading: Reading, batch: WatchBatch, kind: ChangeBatch['kind']): ChangeBatch {
+    reading.handedOut = batch.revision
+    return new ChangeBatch(batch, kind, () =>
+      kind === 'keys' ? Promise.resolve() : this.#done(reading, batch.revision),
+    )
+  }
+
+  /** Never goes back, in whatever order batches are done. */
+  async #done(reading: Reading, revision: number): Promise<void> {
+    if (revision <= reading.done) return
+    await this.#save(reading.lock, revision)
+    reading.done = Math.max(reading.done, revision)
+  }
+
+  #isOwn({ key }: Entry): boolean {
+    return Buffer.compare(key.subarray(0, this.#folder.length), this.#folder) === 0
+  }
+
+  async #save(lock: Lock, revision: number): Promise<void> {
+    const db = this.#db.fenced(lock)
+    await again(this.#db, () => db.put(this.#position, String(revision)), lock.signal)
+  }
+}
+
+/** One reader's way through the stream. */
+interface Reading {
+  readonly lock: Lock
+  readonly signal: AbortSignal
+  /** Revisions of the last batch that it got, and up to which everything is done. */
+  handedOut: number
+  done: number
+}
+
+const BEGINNINGS = { keys: 0, now: 1 } as const
+const BATCH_EVENTS = 1_000
+
+/** What happened at one revision, or some of the keys that were there. */
+export class ChangeBatch implements WatchBatch {
+  readonly revision: number
+  readonly events: readonly WatchEvent[]
+  /**
+   * `changes`: what happened at one revision. `keys` and, for the last of them, `lastKeys`: all keys as they are, because the
+   * stream is new, or its history was compacted. Whatever else the reader knows has been deleted.
+   */
+  readonly kind: 'changes' | 'keys' | 'lastKeys'
+  readonly #done: () => Promise<void>
+
+  /** @internal */
+  constructor({ revision, events }: WatchBatch, kind: ChangeBatch['kind'], done: () => Promise<void>) {
+    this.revision = revision
+    this.events = events
+    this.kind = kind
+    this.#done = done
+  }
+
+  /**
+   * Everything up to here is dealt with, and does not come again. Rejects with ERR_KV_LOCK_LOST if another process has taken
+   * over.
+   */
+  done(): Promise<void> {
+    return this.#done()
+  }
+}
+
+function revisionIn(entry: Entry): number {
+  const revision = Number(fromUtf8(entry.value))
+  if (Number.isSafeInteger(revision) && revision >= 0) return revision
+  throw invalid(`the key ${entry.name} is not the position of a change stream`)
+}
+
+const lockOptions = ({ ttl, signal }: ChangeStreamOptions): LockOptions => ({
+  ...(ttl === undefined ? {} : { ttl }),
+  ...(signal === undefined ? {} : { signal }),
+})

@@ -1,0 +1,89 @@
+import { concatBytes, decodeInstance, isHealthy, SERVICES, utf8 } from '@kvorum/model'
+import type { Entry } from '../entry.js'
+import { KvorumError } from '../error.js'
+import type { Bytes } from '../keys.js'
+import type { Keyspace } from '../keyspace.js'
+import { folderOf } from './place.js'
+import { viewOf, type ViewOptions } from './view.js'
+
+/** One server of a service. */
+export interface Instance {
+  /** host:port, or any other address that its clients understand. */
+  readonly address: string
+  /** Any JSON value. */
+  readonly metadata?: unknown
+  /** Its share of the clients compared with the others, from 0 to 65535. Default: 1. */
+  readonly weight?: number
+  /** Where it is, such as `eu-1a`. */
+  readonly zone?: string
+  readonly tags?: readonly string[]
+}
+
+/**
+ * The healthy instances, and again after every change: those that registered with a check or over HTTP, and those without. Keys that
+ * others have put there and that say nothing of one are left out.
+ */
+export async function* instancesOf(
+  db: Keyspace,
+  service: Bytes,
+  options: ViewOptions,
+): AsyncGenerator<readonly Instance[], void, undefined> {
+  const plain = folderOf('the name of a service', service)
+  const folders = [plain, concatBytes(utf8(SERVICES), plain)]
+  for await (const entries of viewOfAll(db, folders, options)) yield entries.flatMap(instanceIn)
+}
+
+function instanceIn({ value }: Entry): Instance[] {
+  const found = decodeInstance(value)
+  if (found === null || !isHealthy(found)) return []
+  const { check: _check, health: _health, ...instance } = found
+  return [instance]
+}
+
+type View = AsyncGenerator<readonly Entry[], void, undefined>
+
+/** Views of several folders as one. A folder that the user may not read is left out, if there is another. */
+async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options: ViewOptions): View {
+  const over = new AbortController()
+  const signal = options.signal === undefined ? over.signal : AbortSignal.any([options.signal, over.signal])
+  const known = new Map<View, readonly Entry[] | null>()
+  const next = new Map<View, Promise<{ view: View; step: IteratorResult<readonly Entry[], void> }>>()
+  const ask = (view: View): void => {
+    const asked = view.next().then(step => ({ view, step }))
+    asked.catch(() => undefined)
+    next.set(view, asked)
+  }
+  for (const prefix of folders) {
+    const view = allowedView(viewOf(db, { prefix }, { ...options, signal }), () => known.size)
+    known.set(view, null)
+    ask(view)
+  }
+  try {
+    while (next.size > 0) {
+      const { view, step } = await Promise.race(next.values())
+      if (step.done === true) {
+        if (signal.aborted) return
+        next.delete(view)
+        known.delete(view)
+      } else {
+        known.set(view, step.value)
+        ask(view)
+      }
+      const all = [...known.values()]
+      if (all.length > 0 && all.every(entries => entries !== null)) yield all.flat()
+    }
+  } finally {
+    over.abort()
+    await Promise.allSettled(next.values())
+  }
+}
+
+/** Ends without a word where its keys may not be read and there are others. */
+async function* allowedView(view: View, count: () => number): View {
+  try {
+    yield* view
+  } catch (error) {
+    const isDenied = error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
+    if (!isDenied || count() <= 1) throw error
+  }
+}

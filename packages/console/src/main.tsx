@@ -1,0 +1,12 @@
+import { render } from 'preact'
+import { followSettings } from './data/settings.js'
+import { watchCluster } from './data/watched.js'
+import { App } from './view/app.js'
+import { applyTheme } from './view/theme.js'
+
+applyTheme()
+const place = document.getElementById('console')!
+place.replaceChildren()
+render(<App />, place)
+watchCluster()
+followSettings()

@@ -1,0 +1,199 @@
+import { useState } from 'preact/hooks'
+import { readKey, textOf, utf8 } from '../data/bytes.js'
+import { countText } from '../data/format.js'
+import { deleteKey, leaseText, readVersion, writeKey, type Version } from '../data/gateway.js'
+import { fieldsOf } from './fields.js'
+import { useLoaded } from './hooks.js'
+import { useMayChange } from './mode.js'
+import { Refused } from './refused.js'
+import { hrefOf } from './route.js'
+import { Sure } from './sure.js'
+import { Value } from './value.js'
+
+interface KeyDetailProps {
+  readonly prefix: string
+  readonly name: string
+  readonly deleted: () => void
+}
+
+const QUICKER = 'Somebody has changed the key meanwhile. Read it again.'
+
+/** A key at one revision, with the way to those before. */
+export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
+  const key = readKey(name)
+  const mayChange = useMayChange()
+  /** 0: the newest. */
+  const [revision, setRevision] = useState(0)
+  const [isEdited, setIsEdited] = useState(false)
+  const { value, refusal, isLoading, again } = useLoaded(
+    signal => readVersion(key, revision, signal),
+    [name, revision],
+  )
+  const found = value?.found ?? null
+  const goTo = (wanted: number): void => {
+    setIsEdited(false)
+    setRevision(wanted)
+  }
+  return (
+    <section class="detail" aria-label={`Key ${name}`} aria-busy={isLoading}>
+      <a class="back" href={hrefOf('keys', { prefix })}>
+        All keys
+      </a>
+      <h2>
+        <code>{name}</code>
+      </h2>
+      <History revision={revision} found={found} goTo={goTo} again={again} />
+      {refusal?.kind === 'compacted' ? (
+        <p>
+          Revision {countText(revision)} has been compacted: what the key was then is no longer known, nor
+          anything older.
+        </p>
+      ) : (
+        refusal !== null && <Refused refusal={refusal} again={again} />
+      )}
+      {value !== null && found === null && (
+        <p>
+          {revision === 0
+            ? 'There is no such key now.'
+            : `There was no such key at revision ${countText(revision)}.`}
+        </p>
+      )}
+      {found !== null && !isEdited && <About found={found} />}
+      {found !== null && !isEdited && <Value value={found.value} />}
+      {found !== null && !isLoading && mayChange && revision === 0 && (
+        <Changes
+          found={found}
+          isEdited={isEdited}
+          setIsEdited={setIsEdited}
+          write={async text => {
+            if (!(await writeKey(key, utf8(text), found.revision))) throw new Error(QUICKER)
+            again()
+          }}
+          remove={
+            <Sure
+              label="Delete"
+              question={`Delete the key ${name}?`}
+              consequence="Its history stays until it is compacted."
+              act={async () => {
+                if (!(await deleteKey(key, found.revision))) throw new Error(QUICKER)
+              }}
+              done={() => {
+                location.hash = hrefOf('keys', { prefix })
+                deleted()
+              }}
+            />
+          }
+        />
+      )}
+    </section>
+  )
+}
+
+interface HistoryProps {
+  readonly revision: number
+  readonly found: Version | null
+  readonly goTo: (revision: number) => void
+  readonly again: () => void
+}
+
+function History({ revision, found, goTo, again }: HistoryProps) {
+  return (
+    <form
+      class="controls"
+      onSubmit={event => {
+        event.preventDefault()
+        const wanted = Number(fieldsOf(event.currentTarget)('revision'))
+        if (wanted > 0) goTo(wanted)
+      }}
+    >
+      <button
+        type="button"
+        disabled={found === null || found.revision < 2}
+        onClick={() => found && goTo(found.revision - 1)}
+      >
+        Version before
+      </button>
+      <button type="button" onClick={() => (revision === 0 ? again() : goTo(0))}>
+        Newest
+      </button>
+      <label>
+        As of revision{' '}
+        <input
+          name="revision"
+          key={found?.revision ?? revision}
+          defaultValue={String(found?.revision ?? (revision || ''))}
+          inputMode="numeric"
+          pattern="[1-9][0-9]*"
+          size={10}
+        />
+      </label>
+      <button>Go</button>
+    </form>
+  )
+}
+
+const About = ({ found }: { found: Version }) => (
+  <p>
+    Version {countText(found.version)}, written at revision {countText(found.revision)}
+    {found.version > 1 && `; made at revision ${countText(found.created)}`}
+    {found.lease !== null && (
+      <>
+        {'; ends with lease '}
+        <code>{leaseText(found.lease)}</code>
+      </>
+    )}
+    .
+  </p>
+)
+
+interface ChangesProps {
+  readonly found: Version
+  readonly isEdited: boolean
+  readonly setIsEdited: (isEdited: boolean) => void
+  readonly write: (text: string) => Promise<void>
+  readonly remove: preact.ComponentChildren
+}
+
+/** A text field keeps only text as it is, and no carriage returns; other values are for programs. */
+function Changes({ found, isEdited, setIsEdited, write, remove }: ChangesProps) {
+  const [problem, setProblem] = useState('')
+  const text = textOf(found.value)
+  if (!isEdited)
+    return (
+      <p class="buttons">
+        {text !== null && !text.includes('\r') && (
+          <button type="button" onClick={() => setIsEdited(true)}>
+            Change
+          </button>
+        )}
+        {remove}
+      </p>
+    )
+  return (
+    <form
+      onSubmit={event => {
+        event.preventDefault()
+        write(fieldsOf(event.currentTarget)('value')).then(
+          () => setIsEdited(false),
+          (error: Error) => setProblem(error.message),
+        )
+      }}
+    >
+      <label>
+        Value
+        <textarea name="value" rows={12} spellcheck={false} defaultValue={text ?? ''} />
+      </label>
+      {problem !== '' && (
+        <p role="alert" class="problem">
+          {problem}
+        </p>
+      )}
+      <p class="buttons">
+        <button type="button" onClick={() => setIsEdited(false)}>
+          Cancel
+        </button>
+        <button>Save</button>
+      </p>
+    </form>
+  )
+}

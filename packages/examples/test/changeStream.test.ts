@@ -1,0 +1,61 @@
+import { simulate } from 'kvorum/testing'
+import t from 'tap'
+
+t.test('a change stream begins where it was told to, and says when its history is gone', async t => {
+  await simulate({ seed: 6 }, async ({ db }) => {
+    for (let i = 0; i < 3; i++) await db.put(`a/${i}`, 'x')
+    const stream = db.changeStream('streams/a', { prefix: '' }, { begin: 'now' })
+    const read = async (): Promise<string[]> => {
+      for await (const batch of stream) {
+        await batch.done()
+        return [batch.kind, ...batch.events.map(({ kind, entry }) => `${kind} ${entry.name}`)]
+      }
+      return []
+    }
+    const [change] = await Promise.all([
+      read(),
+      (async () => {
+        while ((await stream.position()) === null);
+        await db.put('b', 'y')
+      })(),
+    ])
+    t.same(change, ['changes', 'put b'], 'its own keys are left out, although it follows all')
+
+    await db.delete('b')
+    t.same(await read(), ['changes', 'delete b'])
+    await db.put('c', 'z')
+    await db.compact((await db.put('c', 'zz')).revision)
+    t.same(await read(), ['lastKeys', 'put a/0', 'put a/1', 'put a/2', 'put c'])
+
+    await stream.moveTo(null)
+    t.equal(await stream.position(), null)
+    t.throws(() => db.changeStream('x', 'y', { begin: 'then' as never }), /begin must be one of keys, now/)
+  })
+})
+
+t.test('what is not done comes again, however long the stream was quiet', async t => {
+  await simulate({ seed: 7, secondsMax: 1_200 }, async ({ db, clock }) => {
+    const over = new AbortController()
+    const stream = db.changeStream('streams/a', { prefix: 'a/' }, { begin: 'now', signal: over.signal })
+    const batches = stream[Symbol.asyncIterator]()
+    const first = batches.next()
+    while ((await stream.position()) === null);
+    const { revision } = await db.put('a/1', 'x')
+    const second = first.then(() => batches.next())
+    await db.put('a/2', 'y')
+    await second
+    const third = batches.next()
+    await (await first).value!.done()
+    await clock.sleep(11 * 60_000)
+    t.equal(await stream.position(), revision)
+    over.abort(new Error('enough'))
+    await t.rejects(third, /enough/)
+    for await (const { events } of db.changeStream('streams/a', { prefix: 'a/' })) {
+      t.same(
+        events.map(({ entry }) => entry.name),
+        ['a/2'],
+      )
+      break
+    }
+  })
+})

@@ -1,0 +1,68 @@
+import type { ProducerRecord } from 'kafkajs'
+import { simulate } from 'kvorum/testing'
+import t from 'tap'
+import { toKafka } from '#src/toKafka.js'
+
+const TOPIC = 'orders'
+
+/** What a topic holds: the messages, each with its key, value and revision. */
+class Topic {
+  readonly messages: { key: string; value: string | null; revision: number }[] = []
+  failures = 0
+
+  send({ messages }: ProducerRecord): Promise<never[]> {
+    if (this.failures > 0) {
+      this.failures--
+      return Promise.reject(new Error('the broker is away'))
+    }
+    for (const { key, value, headers } of messages)
+      this.messages.push({
+        key: String(key),
+        value: value === null ? null : String(value),
+        revision: Number(headers?.['revision']),
+      })
+    return Promise.resolve([])
+  }
+
+  has(key: string, value: string | null): boolean {
+    return this.messages.some(message => message.key === key && message.value === value)
+  }
+}
+
+t.test('every change reaches the topic in order, over failures and another process', async t => {
+  await simulate({ seed: 5 }, async ({ db, connect, clock }) => {
+    const topic = new Topic()
+    const until = async (condition: () => boolean): Promise<void> => {
+      while (!condition()) await clock.sleep(50)
+    }
+    await db.put('orders/1', 'old')
+    await db.put('other', 'not sent')
+
+    const first = new AbortController()
+    const running = toKafka(connect(), topic, { prefix: 'orders/', topic: TOPIC, signal: first.signal })
+    await until(() => topic.has('orders/1', 'old'))
+    await db.put('orders/2', 'a')
+    await db.delete('orders/1')
+    await until(() => topic.has('orders/1', null))
+    topic.failures = 1
+    await db.put('orders/2', 'b')
+    await t.rejects(running, /the broker is away/)
+
+    await db.put('orders/3', 'c')
+    const second = new AbortController()
+    const again = toKafka(connect(), topic, { prefix: 'orders/', topic: TOPIC, signal: second.signal })
+    await until(() => topic.has('orders/3', 'c'))
+    second.abort(new Error('enough'))
+    await t.rejects(again, /enough/)
+
+    const revisions = topic.messages.map(({ revision }) => revision)
+    t.same(
+      revisions,
+      [...revisions].sort((a, b) => a - b),
+    )
+    t.same(
+      topic.messages.map(({ key, value }) => `${key}=${value}`),
+      ['orders/1=old', 'orders/2=a', 'orders/1=null', 'orders/2=b', 'orders/3=c'],
+    )
+  })
+})

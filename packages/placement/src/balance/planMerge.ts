@@ -1,0 +1,48 @@
+import type { BalanceStep, GroupId, MergeStep, NodeId } from '@kvorum/model'
+import type { BalanceCluster, BalanceNode, BalanceShard } from './cluster.js'
+
+/**
+ * The next step towards merging two neighbours that have fewer than `bytesMax` together: the merge, or a move that brings them
+ * onto the same members. `cluster` has its shards in key order; `quiet` has the bytes of those that may be merged.
+ */
+export function planMerge(
+  cluster: BalanceCluster,
+  quiet: ReadonlyMap<GroupId, number>,
+  bytesMax: number,
+): MergeStep | BalanceStep | null {
+  const { nodes, shards } = cluster
+  if (!shards.every(({ settled }) => settled)) return null
+  const fit = new Set(nodes.filter(isFit).map(({ node }) => node))
+  const bytesOf = ({ group, replicas }: BalanceShard): number =>
+    replicas.every(node => fit.has(node)) ? (quiet.get(group) ?? Infinity) : Infinity
+  const [best] = shards
+    .slice(1)
+    .map((right, at) => ({ left: shards[at]!, right }))
+    .filter(
+      ({ left, right }) =>
+        bytesOf(left) + bytesOf(right) < bytesMax && left.replicas.length === right.replicas.length,
+    )
+    .sort((a, b) => onlyOf(a.left, a.right).length - onlyOf(b.left, b.right).length)
+  return best === undefined ? null : stepFor(nodes, best.left, best.right)
+}
+
+/** A member that misses a merge needs a snapshot afterwards, so none begins by itself while one is away. */
+const isFit = ({ presentMs, draining, full }: BalanceNode): boolean =>
+  presentMs !== null && !draining && !full
+
+const onlyOf = (shard: BalanceShard, other: BalanceShard): NodeId[] =>
+  shard.replicas.filter(node => !other.replicas.includes(node))
+
+function stepFor(
+  nodes: readonly BalanceNode[],
+  left: BalanceShard,
+  right: BalanceShard,
+): MergeStep | BalanceStep {
+  const [to] = onlyOf(left, right)
+  if (to === undefined) return { kind: 'merge', group: left.group, right: right.group, reason: 'bytesFew' }
+  const zoneOf = (id: NodeId): string | undefined => nodes.find(({ node }) => node === id)?.zone
+  const leaving = onlyOf(right, left)
+  // Two replicas in one zone would be moved apart again before the next step.
+  const from = leaving.find(node => zoneOf(node) === zoneOf(to)) ?? leaving[0]!
+  return { kind: 'move', group: right.group, from, to, reason: 'toBeMerged' }
+}

@@ -1,0 +1,68 @@
+import { resolve } from 'node:path'
+import { periodOf } from '@kvorum/backup'
+import { duration } from './duration.js'
+import { accepted, integer, list, rejected, type Flag, type Parsed } from './flag.js'
+import type { FlagValues } from './flags.js'
+
+/** What a member backs up by itself, and where. */
+export interface BackupPlan {
+  readonly directories: readonly string[]
+  /** How many of the directories may be lost. */
+  readonly parity: number
+  readonly everyMs: number
+  /** How far back it can be gone at least; 0: to the beginning. */
+  readonly keepMs: number
+}
+
+const SHORTEST_MS = 1_000
+
+const interval = duration('1h', SHORTEST_MS, 'Time between two backups.')
+
+/** Other durations end at hours, but backups are often daily. */
+function withoutDays(given: string): string {
+  const ms = periodOf(given)
+  return ms === null ? given : `${ms}ms`
+}
+
+const keep: Flag<number> = {
+  kind: 'duration',
+  argument: 'period',
+  fallback: '30d',
+  help: 'How far back the backups of --backup-dirs go at least, such as 30d or 12h; 0 removes none.',
+  parse: given => {
+    const ms = given === '0' ? 0 : periodOf(given)
+    return ms === null ? rejected(`must be a period such as 30d or 12h, not "${given}"`) : accepted(ms)
+  },
+}
+
+export const BACKUP_FLAGS = {
+  'backup-dirs': list(
+    '',
+    'dirs',
+    'Directories where this member makes backups by itself, each in a folder of its name. Default: none.',
+  ),
+  'backup-interval': { ...interval, parse: given => interval.parse(withoutDays(given)) },
+  'backup-keep': keep,
+  'backup-parity': integer(
+    0,
+    { least: 0, most: 63 },
+    'count',
+    'With several directories: how many of them may be lost.',
+  ),
+} as const satisfies Readonly<Record<string, Flag<unknown>>>
+
+export function parseBackups(values: FlagValues): Parsed<BackupPlan | null> {
+  const directories = values['backup-dirs']
+  const parity = values['backup-parity']
+  if (directories.length === 0)
+    return parity === 0 ? accepted(null) : rejected('--backup-parity needs --backup-dirs.')
+  if (directories.length > 1 && parity === 0)
+    return rejected('--backup-dirs has several directories: say with --backup-parity how many may be lost.')
+  if (new Set(directories.map(path => resolve(path))).size < directories.length)
+    return rejected('--backup-dirs names a directory twice.')
+  if (parity >= directories.length)
+    return rejected(
+      `--backup-parity=${parity} needs more than ${parity} directories; --backup-dirs has ${directories.length}.`,
+    )
+  return accepted({ directories, parity, everyMs: values['backup-interval'], keepMs: values['backup-keep'] })
+}

@@ -1,0 +1,51 @@
+import { Counter, type Registry } from 'prom-client'
+import type { ServerConfig } from '../config/config.js'
+import { hostPortOf } from '../config/urls.js'
+import type { Edge } from '../edge/edge.js'
+import { trusted } from '../services/trusted.js'
+import { StartError } from '../wiring.js'
+import { DnsListener } from './listener.js'
+import { remembered } from './remembered.js'
+import { Responder, type Outcome } from './responder.js'
+import { sourceOf } from './source.js'
+
+/** Answers DNS where --dns-listen says so. Rejects with a StartError where an address cannot be used. */
+export async function serveDns(
+  edge: Edge,
+  { services }: ServerConfig,
+  registry: Registry,
+): Promise<readonly DnsListener[]> {
+  const { dnsListen, dnsDomain: domain, zone } = services
+  if (dnsListen.length === 0) return []
+  const questions = new Counter({
+    name: 'kvorum_dns_questions_total',
+    help: 'Questions over DNS to this member, by the outcome: a response code of DNS, or dropped.',
+    labelNames: ['outcome'],
+    registers: [registry],
+  })
+  const counted = (outcome: Outcome): void => questions.inc({ outcome })
+  const source = remembered(sourceOf(trusted(edge), zone), () => performance.now())
+  const responder = new Responder({ domain, source, random: Math.random, counted })
+  const listener = new DnsListener(
+    (message, isUdp) => responder.answer(message, isUdp),
+    () => counted('dropped'),
+  )
+  for (const place of dnsListen) {
+    try {
+      const { host: address, port } = await listener.listen(place)
+      edge.logger.info({ address, port, domain }, 'answering DNS')
+    } catch (error) {
+      listener.close()
+      throw new StartError(problemOf(hostPortOf(place), (error as NodeJS.ErrnoException).code))
+    }
+  }
+  return [listener]
+}
+
+function problemOf(address: string, code: string | undefined): string {
+  const what = `--dns-listen: the address ${address}`
+  if (code === 'EADDRINUSE') return `${what} is already in use.`
+  if (code === 'EADDRNOTAVAIL') return `${what} is not one of this machine.`
+  if (code === 'EACCES') return `${what} may not be used by this user; ports from 1024 on may.`
+  return `${what} cannot be used (${code ?? 'unknown error'}).`
+}

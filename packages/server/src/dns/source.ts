@@ -1,0 +1,62 @@
+import {
+  decodeInstance,
+  hostPortIn,
+  isHealthy,
+  LIMITS,
+  serviceFolders,
+  type KvNode,
+  type ServiceInstance,
+} from '@kvorum/model'
+import type { Edge } from '../edge/edge.js'
+import { pagesBelow } from '../services/readFolder.js'
+import { placesOf, type Place } from './records.js'
+import type { DnsSource } from './responder.js'
+
+/** Whoever asks DNS asks again, or somebody else. */
+const ANSWER_MS = 2_000
+/** So much is read for one question at most: a folder may hold other things than instances. */
+const PAGES_MAX = 16
+
+/** Answers from what this member has, without a leader if need be. `edge`: one that may read all services. */
+export const sourceOf = (edge: Edge, zone: string): DnsSource => ({
+  service: async service => {
+    const instances = await instancesOf(edge, service)
+    return instances.length === 0 ? null : placesOf(instances.filter(isHealthy), zone)
+  },
+  members: (side, secure) => Promise.resolve(memberPlaces(edge.node, side, secure)),
+})
+
+async function instancesOf(edge: Edge, service: string): Promise<readonly ServiceInstance[]> {
+  const signal = AbortSignal.timeout(ANSWER_MS)
+  const found = await Promise.all(serviceFolders(service).map(folder => instancesIn(edge, folder, signal)))
+  return found.flat()
+}
+
+async function instancesIn(edge: Edge, folder: string, signal: AbortSignal): Promise<ServiceInstance[]> {
+  const instances: ServiceInstance[] = []
+  let pages = 0
+  for await (const page of pagesBelow(edge, folder, true, signal)) {
+    if (!page.ok) throw new Error(page.error.code)
+    const found = page.value.kvs.map(({ value }) => decodeInstance(value))
+    instances.push(...found.filter(instance => instance !== null))
+    if (instances.length >= LIMITS.serviceInstancesMax || ++pages >= PAGES_MAX) break
+  }
+  return instances
+}
+
+/**
+ * Members by the URLs that they tell. Clients get those that this one can reach; a new member needs all of them, to know
+ * whose cluster it joins.
+ */
+function memberPlaces(node: KvNode, side: 'client' | 'peer', secure: boolean): readonly Place[] {
+  const away = new Set(node.status().peers.flatMap(peer => (peer.connected ? [] : [peer.node])))
+  const scheme = secure ? 'https://' : 'http://'
+  return node
+    .members()
+    .filter(({ id, learner }) => side === 'peer' || (!learner && !away.has(id)))
+    .flatMap(({ clientUrls, peerUrls }) => (side === 'client' ? clientUrls : peerUrls))
+    .filter(url => url.startsWith(scheme))
+    .map(url => hostPortIn(url.slice(scheme.length).replace(/\/$/, '')))
+    .filter(place => place !== null)
+    .map(place => ({ ...place, weight: 1, priority: 0 }))
+}

@@ -1,0 +1,95 @@
+import type { Incarnation, JoinAnswer } from '@kvorum/model'
+import { votersOf } from '@kvorum/node'
+import { askToJoin } from '@kvorum/peer'
+import type { ServerConfig } from '../config/config.js'
+import type { DirectoryIdentity } from '../founding/founders.js'
+import { StartError, type NodeSetup } from '../wiring.js'
+import { addressOf } from './address.js'
+import { notStarted } from './bootstrap.js'
+import type { Place } from './place.js'
+
+type Told = Extract<JoinAnswer, { kind: 'member' }>
+
+const ASK_MS = 5_000
+const PAUSE_MS = 500
+/** Between two lines in the log that say the same. */
+const ROUNDS_PER_LINE = 20
+/** How long a newcomer looks for somebody who can tell it who it is. */
+const LOOK_MS = 60_000
+/** How long a founder with --auto-join looks for a cluster that is there already: its network may be a moment behind it. */
+const LOOK_FIRST_MS = 5_000
+
+/** The place of a member that was added, or adds itself. */
+export async function newcomer(setup: NodeSetup, directory: DirectoryIdentity | null): Promise<Place> {
+  const others = othersOf(setup.config)
+  if (others.length === 0) {
+    throw new StartError(
+      '--initial-cluster-state=existing needs --initial-cluster with members of the cluster to join.',
+    )
+  }
+  const answer = await askMembers(setup, others, directory, LOOK_MS)
+  if (answer === null) {
+    throw new StartError(`No member of the cluster to join answered at ${others.join(', ')}.`)
+  }
+  if (directory !== null && (answer.node !== directory.nodeId || answer.cluster !== directory.clusterId)) {
+    throw new StartError(
+      'The data directory belongs to another member than the one that was added with these peer URLs: ' +
+        'use an empty directory.',
+    )
+  }
+  return placeOf(answer)
+}
+
+/**
+ * Where --initial-cluster names this member, but the cluster began long ago and knows it as a newcomer by now: it was
+ * replaced, and starts with the flags that it always had. Null: nobody says so, and it is a founder.
+ */
+export async function placeAmongRunning(setup: NodeSetup): Promise<Place | null> {
+  const others = othersOf(setup.config)
+  const answer = others.length === 0 ? null : await askMembers(setup, others, null, LOOK_FIRST_MS)
+  return answer === null ? null : placeOf(answer)
+}
+
+const othersOf = ({ initialCluster, advertisePeerUrls }: ServerConfig): readonly string[] =>
+  initialCluster.flatMap(({ peerUrls }) => peerUrls).filter(url => !advertisePeerUrls.includes(url))
+
+function placeOf(answer: Told): Place {
+  return {
+    cluster: answer.cluster,
+    self: answer.node,
+    bootstrap: {
+      nodes: answer.members.map(({ node, peerUrls }) => notStarted(node, peerUrls)),
+      metaConfig: votersOf([]),
+      shards: answer.shards.map(shard => ({ ...shard, replicas: [] })),
+      joined: answer.replica,
+      level: answer.level,
+    },
+  }
+}
+
+/** Null: none of them could tell within that time. */
+async function askMembers(
+  { config, logger, peerTls }: NodeSetup,
+  urls: readonly string[],
+  directory: DirectoryIdentity | null,
+  withinMs: number,
+): Promise<Told | null> {
+  const request = {
+    peerUrls: config.advertisePeerUrls,
+    incarnation: (directory?.incarnation ?? 0n) as Incarnation,
+    level: config.level,
+    ...(config.autoJoin && directory === null ? { adds: true as const } : {}),
+  }
+  const until = performance.now() + withinMs
+  for (let round = 0; ; round++) {
+    const answers = await Promise.all(urls.map(url => askToJoin(addressOf(url), request, ASK_MS, peerTls)))
+    const told = answers.find(answer => answer.kind === 'member')
+    if (told !== undefined) return told
+    const refused = answers.find(answer => answer.kind === 'refused')
+    if (refused !== undefined) throw new StartError(refused.reason)
+    if (performance.now() > until) return null
+    if (round % ROUNDS_PER_LINE === 0)
+      logger.info({ asked: urls.length }, 'waiting for a member of the cluster to answer')
+    await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+  }
+}

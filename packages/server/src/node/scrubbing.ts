@@ -1,0 +1,20 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { findDamagedTable } from '@kvorum/storage'
+import type { Logger } from '../logging.js'
+
+const EVERY_MS = 3_600_000
+
+/** Verifies the tables of an open state store from time to time. Resolves to the damage, or to null once it is aborted. */
+export async function scrub(state: string, logger: Logger, signal: AbortSignal): Promise<string | null> {
+  while (!signal.aborted) {
+    try {
+      await pause(EVERY_MS, undefined, { signal, ref: false })
+      const damage = await findDamagedTable(state, signal)
+      if (damage !== null && !signal.aborted) return damage.message
+    } catch (error) {
+      if (!signal.aborted)
+        logger.warn({ problem: String(error) }, 'The files of the state store could not be verified')
+    }
+  }
+  return null
+}

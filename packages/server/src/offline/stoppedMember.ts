@@ -1,0 +1,86 @@
+import { constants } from 'node:fs'
+import { access, cp, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, join, resolve } from 'node:path'
+import { EncryptedEngine, EngineError, findDamagedTable, LevelEngine, type Engine } from '@kvorum/storage'
+import { SnapshotError } from '../snapshot/sourceFile.js'
+import { openStoredLog, storeIn, type StoredLog } from './storedLog.js'
+
+const LOCK = 'LOCK'
+
+/** The data directory of a member that does not run. Nothing in it is changed. */
+export interface StoppedMember {
+  readonly directory: string
+  readonly log: StoredLog
+  /** Opens a copy of the state store, once: LevelDB rewrites files when it opens them. Throws EngineError. */
+  readonly openState: () => Promise<Engine>
+}
+
+/** `work` gets the members, which cannot start meanwhile, and a folder for its own files. Throws SnapshotError. */
+export async function withStoppedMembers<Value>(
+  directories: readonly string[],
+  keyFile: string,
+  work: (members: readonly StoppedMember[], scratch: string) => Promise<Value>,
+): Promise<Value> {
+  const scratch = await mkdtemp(join(tmpdir(), 'kvorum-offline-'))
+  const opened: Opened = []
+  try {
+    const members: StoppedMember[] = []
+    for (const [at, directory] of directories.entries())
+      members.push(await openMember(directory, keyFile, join(scratch, String(at)), opened))
+    return await work(members, scratch)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
+    throw new SnapshotError(
+      `The disk is full. A copy of the data is made in ${tmpdir()}; TMPDIR names another folder.`,
+    )
+  } finally {
+    await Promise.allSettled(opened.map(each => each.close()))
+    await rm(scratch, { recursive: true, force: true })
+  }
+}
+
+type Opened = { close(): Promise<void> }[]
+
+async function openMember(
+  directory: string,
+  keyFile: string,
+  scratch: string,
+  opened: Opened,
+): Promise<StoppedMember> {
+  const state = resolve(storeIn(directory), 'state')
+  opened.push(await lock(directory, state, join(scratch, 'lock')))
+  const log = await openStoredLog(directory, keyFile)
+  opened.push(log.reader)
+  const openState = async (): Promise<Engine> => {
+    const copy = join(scratch, 'state')
+    // Closing any handle of the lock file would release the lock.
+    const filter = (path: string): boolean => basename(path) !== LOCK
+    await cp(state, copy, { recursive: true, dereference: true, mode: constants.COPYFILE_FICLONE, filter })
+    const damage = await findDamagedTable(copy)
+    if (damage !== null) throw damage
+    const level = await LevelEngine.open(copy)
+    opened.push(level)
+    if (!(await EncryptedEngine.isIn(level))) return level
+    if (log.cipher === null)
+      throw new SnapshotError(
+        `${directory} is encrypted: name the file with its keys in --encryption-key-file.`,
+      )
+    return EncryptedEngine.open(level, log.cipher)
+  }
+  return { directory, log, openState }
+}
+
+/** Node.js has no file locks, so an empty LevelDB takes that of the state store. A copy may have no lock file. */
+async function lock(directory: string, state: string, folder: string): Promise<LevelEngine> {
+  await mkdir(folder, { recursive: true })
+  await access(join(state, LOCK), constants.W_OK)
+    .then(() => symlink(join(state, LOCK), join(folder, LOCK)))
+    .catch(() => undefined)
+  try {
+    return await LevelEngine.open(folder)
+  } catch (error) {
+    if (!(error instanceof EngineError) || error.code !== 'locked') throw error
+    throw new SnapshotError(`${directory} is in use. Stop its member first.`)
+  }
+}

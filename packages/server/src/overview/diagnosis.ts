@@ -1,0 +1,298 @@
+import type {
+  ClusterReport,
+  DiskRoomLeft,
+  Finding,
+  MemberOverview,
+  MemberReport,
+  QuotaUse,
+  ShardPlan,
+} from '@kvorum/model'
+import { oneZoneShards } from './zones.js'
+
+/** The cluster as its members tell it, and what this member knows beside that. */
+export interface Facts extends Omit<ClusterReport, 'findings'> {
+  /** Null: not known here. */
+  readonly plan: ShardPlan | null
+  /** Elections that this member has heard of in the last quarter of an hour, of the group that had most. */
+  readonly elections: number
+}
+
+type Told = MemberOverview & { readonly report: MemberReport }
+type About = Pick<Finding, 'code' | 'severity' | 'text' | 'next'>
+
+const SLOW_WRITE_MS = 200
+const LATE_LOOP_MS = 100
+const BUSY_CPU = 0.9
+const LAG_ENTRIES = 10_000
+const FULL = 0.8
+const FREE_DISK = 0.1
+const CLOCK_MS = 1_500
+const ELECTIONS_MANY = 5
+const CERTIFICATE_DAYS = 14
+const DAY_MS = 86_400_000
+
+/** Joins what the members tell into causes, each with what helps. */
+export function diagnose(facts: Facts): Finding[] {
+  const told = facts.members.filter((member): member is Told => member.report !== null)
+  const isQuotaFull = facts.alarms.some(({ alarm }) => alarm === 'NOSPACE')
+  const findings = [
+    ...facts.members.flatMap(member => about(member, silent(member, facts))),
+    ...told.flatMap(member =>
+      about(member, [
+        ...ownTroubles(member.report, Date.parse(facts.time)),
+        // Once writes are refused, that is what there is to say.
+        ...(isQuotaFull ? [] : shortOfQuota(member.report)),
+      ]),
+    ),
+    ...brokenLinks(told),
+    ...about(null, clusterTroubles(facts)),
+    ...about(null, oneZoneShards(facts)),
+  ]
+  return findings.sort((a, b) => RANKS[a.severity] - RANKS[b.severity])
+}
+
+const RANKS = { critical: 0, warning: 1 } as const
+
+const nameOf = ({ name, id }: MemberOverview): string => (name === '' ? id : name)
+
+const about = (member: MemberOverview | null, found: readonly About[]): Finding[] =>
+  found.map(each => ({ member: member === null ? '' : nameOf(member), ...each }))
+
+function silent(member: MemberOverview, { members }: Facts): About[] {
+  if (member.report !== null || member.isOlder === true) return []
+  const voters = members.filter(({ isLearner }) => !isLearner)
+  const answering = voters.filter(({ report }) => report !== null).length
+  const spare = answering - Math.floor(voters.length / 2) - 1
+  const rest =
+    spare < 0
+      ? 'Without a majority nothing can be written'
+      : `The cluster survives the loss of ${spare === 0 ? 'no other member' : `${spare} more`}`
+  return [
+    {
+      code: 'memberSilent',
+      severity: spare <= 0 ? 'critical' : 'warning',
+      text: `It does not answer: ${member.silence}. ${rest}.`,
+      next: `Start it again. If its disk is lost: kvorum member replace ${nameOf(member)}`,
+    },
+  ]
+}
+
+function ownTroubles(report: MemberReport, now: number): About[] {
+  return [
+    ...slowDisk(report),
+    ...recentDamage(report),
+    ...lateLoop(report),
+    ...shortOfDisk(report),
+    ...lagging(report),
+    ...wrongClock(report, now),
+    ...oldCertificate(report, now),
+    ...slowWatchers(report),
+    ...notReady(report),
+  ]
+}
+
+const warning = (code: string, text: string, next: string): About[] => [
+  { code, severity: 'warning', text, next },
+]
+
+function slowDisk({ diskWriteMs, slowness }: MemberReport): About[] {
+  if (diskWriteMs < SLOW_WRITE_MS && slowness !== 'disk') return []
+  return warning(
+    'slowDisk',
+    diskWriteMs < SLOW_WRITE_MS
+      ? 'Its disk was slow a moment ago, so it leads nothing for now.'
+      : `Its disk is slow: writes to the log take up to ${Math.round(diskWriteMs)} ms.`,
+    'See who else uses the disk (iostat -x 1), or move the log to a faster one: --wal-dir',
+  )
+}
+
+function recentDamage({ lastDamage, time, isReady }: MemberReport): About[] {
+  if (!lastDamage || Date.parse(time) - Date.parse(lastDamage) > DAY_MS) return []
+  return warning(
+    'diskDamaged',
+    `It found damaged data on its disk at ${lastDamage}${isReady ? ', and has repaired it' : ''}.`,
+    'Check the disk (dmesg, smartctl -a), and the rest of the data: kvorum check',
+  )
+}
+
+function lateLoop({ eventLoopDelayMs, slowness, cpu }: MemberReport): About[] {
+  if (eventLoopDelayMs < LATE_LOOP_MS && slowness !== 'event loop') return []
+  const why = cpu >= BUSY_CPU ? 'it uses a whole processor' : 'the machine is short of processors or memory'
+  return warning(
+    'eventLoopLate',
+    `Its process runs up to ${eventLoopDelayMs} ms late: ${why}.`,
+    'See what else runs on the machine (top), or spread the load: kvorum shard list',
+  )
+}
+
+const FREE_SPACE = 'Free some space: df -h, du -xh'
+
+/** What a disk without room means for the cluster. */
+const WITHOUT_ROOM: Readonly<Partial<Record<DiskRoomLeft, string>>> = {
+  low: 'Its disk is nearly full: where it leads, it refuses writes that need space.',
+  full: 'Its disk is full: it acknowledges no writes.',
+  behind: 'Its disk is full: it acknowledges no writes, and linearizable reads through it wait for room.',
+}
+
+function shortOfDisk({ diskRoom, diskFreeBytes, diskTotalBytes }: MemberReport): About[] {
+  const text = WITHOUT_ROOM[diskRoom]
+  if (text !== undefined) return [{ code: 'diskFull', severity: 'critical', text, next: FREE_SPACE }]
+  if (diskTotalBytes === 0 || diskFreeBytes >= FREE_DISK * diskTotalBytes) return []
+  const percent = Math.floor((100 * diskFreeBytes) / diskTotalBytes)
+  return warning(
+    'diskLow',
+    percent === 0 ? 'Less than 1 % of its disk is free.' : `Only ${percent} % of its disk is free.`,
+    FREE_SPACE,
+  )
+}
+
+function shortOfQuota({ dataBytes, quotaBytes }: MemberReport): About[] {
+  if (quotaBytes === 0 || dataBytes < FULL * quotaBytes) return []
+  return warning(
+    'quotaLow',
+    `Its data takes ${Math.round((100 * dataBytes) / quotaBytes)} % of the quota. When it is full, writes are refused.`,
+    'Compact old revisions (kvorum compact), delete keys, or raise --quota-backend-bytes on all members',
+  )
+}
+
+function lagging({ replicas }: MemberReport): About[] {
+  const worst = replicas.reduce((most, each) => (each.lag > most.lag ? each : most), replicas[0]!)
+  if (worst === undefined || worst.lag < LAG_ENTRIES) return []
+  return warning(
+    'replicaLags',
+    `Its replica of shard ${worst.shard} is ${worst.lag} entries behind.`,
+    'It catches up by itself if its disk and processor let it: kvorum status --watch',
+  )
+}
+
+function wrongClock({ time }: MemberReport, now: number): About[] {
+  const offMs = Date.parse(time) - now
+  if (Math.abs(offMs) < CLOCK_MS) return []
+  return warning(
+    'clockDiffers',
+    `Its clock is ${(Math.abs(offMs) / 1000).toFixed(1)} s ${offMs > 0 ? 'ahead' : 'behind'}. Data is safe; times in logs and certificates are not.`,
+    'Set up time synchronisation: timedatectl',
+  )
+}
+
+function oldCertificate({ certificatesEnd }: MemberReport, now: number): About[] {
+  if (certificatesEnd === null) return []
+  const days = Math.floor((Date.parse(certificatesEnd) - now) / DAY_MS)
+  if (days >= CERTIFICATE_DAYS) return []
+  return [
+    {
+      code: 'certificateEnds',
+      severity: days < 1 ? 'critical' : 'warning',
+      text: days < 0 ? 'A certificate of it has expired.' : `A certificate of it expires in ${days} days.`,
+      next: 'Replace the file; the member reads it again by itself',
+    },
+  ]
+}
+
+function slowWatchers(report: MemberReport): About[] {
+  if (report.slowWatchers === 0) return []
+  return warning(
+    'watchersSlow',
+    `Some of its watchers are behind: ${report.slowWatchers} of ${report.watchers}.`,
+    'Their programs read too slowly, or begin far in the past. Look at what they do with each event',
+  )
+}
+
+/** One of the problems is the disk without room, which has a finding of its own. */
+const notReady = ({ isReady, problems, diskRoom }: MemberReport): About[] =>
+  isReady || (diskRoom === 'behind' && problems.length === 1)
+    ? []
+    : [
+        {
+          code: 'notReady',
+          severity: 'critical',
+          text: `It does not serve: ${problems.join('; ') || 'the reason is not known'}.`,
+          next: 'Its log says more: kvorum events',
+        },
+      ]
+
+/** Pairs of members that both answer, and do not reach each other. */
+const brokenLinks = (told: readonly Told[]): Finding[] =>
+  told.flatMap(member =>
+    member.report.peers.flatMap(({ id, isConnected }) => {
+      const other = told.find(each => each.id === id)
+      if (isConnected || other === undefined) return []
+      return about(
+        member,
+        warning(
+          'linkBroken',
+          `It does not reach ${nameOf(other)}, which answers others.`,
+          `Check the network and firewalls from it to ${other.peerUrls.join(', ')}`,
+        ),
+      )
+    }),
+  )
+
+function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
+  const raised = (alarm: string): string =>
+    alarms
+      .filter(each => each.alarm === alarm)
+      .map(({ member }) => members.find(({ id }) => id === member)?.name ?? member)
+      .join(', ')
+  const [full, corrupt] = [raised('NOSPACE'), raised('CORRUPT')]
+  const hot = (plan?.steps ?? []).flatMap(step =>
+    step.kind === 'split' && step.reason === 'requestsMany' ? [step.group] : [],
+  )
+  return [
+    ...(full === ''
+      ? []
+      : [
+          {
+            code: 'quotaFull',
+            severity: 'critical' as const,
+            text: `Writes are refused: ${full} reached the quota.`,
+            next: 'Compact, delete keys or raise the quota, then: kvorum alarm disarm',
+          },
+        ]),
+    ...(corrupt === ''
+      ? []
+      : [
+          {
+            code: 'dataDiffers',
+            severity: 'critical' as const,
+            text: `The data of ${corrupt} differs from that of the others.`,
+            next: `Keep its data directory, and replace it: kvorum member replace ${corrupt}`,
+          },
+        ]),
+    ...(elections < ELECTIONS_MANY
+      ? []
+      : warning(
+          'leaderChanges',
+          `The leader has changed ${elections} times in 15 minutes.`,
+          'The network, a disk or a processor is too slow for --election-timeout: kvorum events',
+        )),
+    ...fullQuotas(members),
+    ...hot.flatMap(shard =>
+      warning(
+        'shardHot',
+        `Shard ${shard} has far more requests than the others.`,
+        'Split it: kvorum shard plan names the key, kvorum shard split does it',
+      ),
+    ),
+  ]
+}
+
+/** Members count for themselves, and nearly alike: one finding for each quota, by who knows it fullest. */
+function fullQuotas(members: readonly MemberOverview[]): About[] {
+  const fullest = new Map<string, QuotaUse>()
+  for (const use of members.flatMap(({ report }) => report?.quotas ?? [])) {
+    const known = fullest.get(`${use.quota} ${use.unit}`)
+    if (known === undefined || shareOf(use) > shareOf(known)) fullest.set(`${use.quota} ${use.unit}`, use)
+  }
+  return [...fullest.values()]
+    .filter(use => shareOf(use) >= FULL)
+    .flatMap(use =>
+      warning(
+        'keyQuotaLow',
+        `The quota ${use.quota} has used ${Math.round(100 * shareOf(use))} % of its ${use.unit}. When it is full, writes to it are refused.`,
+        'Delete keys there, or raise it in --quotas on all members',
+      ),
+    )
+}
+
+const shareOf = ({ used, limit }: QuotaUse): number => used / limit

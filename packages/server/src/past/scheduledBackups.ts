@@ -1,0 +1,115 @@
+import { join } from 'node:path'
+import {
+  fileNameOf,
+  Folder,
+  isFullDue,
+  outdated,
+  piecesIn,
+  removePieces,
+  Spread,
+  takePiece,
+  type Fetch,
+  type Place,
+} from '@kvorum/backup'
+import { Gauge, type Registry } from 'prom-client'
+import type { BackupPlan } from '../config/backupFlags.js'
+import type { ServerConfig } from '../config/config.js'
+import type { Edge } from '../edge/edge.js'
+import { backupDisguise } from '../snapshot/disguise.js'
+import { contentOf } from './transfers.js'
+import { beUpToDate } from './upToDate.js'
+
+const WEEK_MS = 604_800_000
+/** After a start, others need the machine more. */
+const FIRST_MS = 10_000
+const AGAIN_MS = 60_000
+/** A timer of more than 24 days would fire at once. */
+const WAIT_MS_MAX = WEEK_MS
+
+/** Backs up at regular intervals, counted from the last backup, whichever start of this member made it. */
+export class ScheduledBackups {
+  readonly #edge: Edge
+  readonly #plan: BackupPlan
+  readonly #place: Place
+  readonly #keyFile: string
+  readonly #gone = new AbortController()
+  readonly #latest: Gauge
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(edge: Edge, { name, encryptionKeyFile }: ServerConfig, plan: BackupPlan, registry: Registry) {
+    this.#edge = edge
+    this.#plan = plan
+    this.#keyFile = encryptionKeyFile
+    const paths = plan.directories.map(path => join(path, name))
+    const { parity } = plan
+    const warn = (problem: string): void => edge.logger.warn({}, problem)
+    this.#place =
+      parity === 0 ? new Folder(paths[0]!) : new Spread(paths, { data: paths.length - parity, parity }, warn)
+    this.#latest = new Gauge({
+      name: 'kvorum_backup_last_timestamp_seconds',
+      help: 'When this member made its last backup; 0: none yet. Only with --backup-dirs.',
+      registers: [registry],
+    })
+    this.#in(Math.min(FIRST_MS, plan.everyMs))
+  }
+
+  close(): void {
+    clearTimeout(this.#timer)
+    this.#gone.abort()
+  }
+
+  #in(ms: number): void {
+    this.#timer = setTimeout(() => {
+      void this.#nextIn().then(next => {
+        if (!this.#gone.signal.aborted) this.#in(Math.min(next, WAIT_MS_MAX))
+      })
+    }, ms)
+    this.#timer.unref()
+  }
+
+  /** Backs up if it is time; how long until the next time. Never rejects. */
+  async #nextIn(): Promise<number> {
+    const { logger } = this.#edge
+    try {
+      const pieces = await piecesIn(this.#place)
+      const due = (pieces.at(-1)?.takenAt ?? 0) + this.#plan.everyMs - Date.now()
+      this.#latest.set((pieces.at(-1)?.takenAt ?? 0) / 1000)
+      if (due > 0 && due <= this.#plan.everyMs) return due
+      const piece = await takePiece({
+        ...{ place: this.#place, now: Date.now, fetch: this.#fetch },
+        warn: problem => logger.warn({}, problem),
+        full: isFullDue(pieces, WEEK_MS, Date.now()),
+        disguise: await backupDisguise(this.#keyFile),
+      })
+      this.#latest.set(piece.takenAt / 1000)
+      logger.info({ file: fileNameOf(piece), revision: piece.revision, bytes: piece.bytes }, 'Backup made')
+      if (this.#plan.keepMs > 0)
+        await removePieces(this.#place, outdated([...pieces, piece], this.#plan.keepMs, Date.now()))
+      return this.#plan.everyMs
+    } catch (error) {
+      if (this.#gone.signal.aborted) return 0
+      const reason = error instanceof Error ? error.message : String(error)
+      logger.warn({ reason }, 'The backup failed and will be retried')
+      return Math.min(AGAIN_MS, this.#plan.everyMs)
+    }
+  }
+
+  readonly #fetch: Fetch = async since => {
+    const edge = this.#edge
+    await beUpToDate(edge, this.#gone.signal)
+    const begun = await edge.transfers.begin(since, this.#gone.signal)
+    if (!begun.ok) {
+      if (begun.error.code === 'compacted') return 'compacted'
+      throw new Error(`the data cannot be read (${begun.error.detail ?? begun.error.code})`)
+    }
+    const { id, file } = begun.value
+    const { oldest, revision, whole, wholeBytes: bytes } = file
+    return {
+      ...{ file: id, since: oldest, revision, whole, bytes },
+      cluster: edge.node.cluster.toString(16),
+      times: await edge.clusterTimes.between(oldest, revision),
+      blobs: contentOf(file),
+      close: () => file.close(),
+    }
+  }
+}

@@ -1,0 +1,54 @@
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import { LIMITS } from '@kvorum/model'
+import { REFUSAL_SENTENCES } from '@kvorum/node'
+import { syncDirectory } from '@kvorum/storage'
+import type { ServerConfig } from '../config/config.js'
+import { REPLACED, STORE } from '../foundData.js'
+import type { Logger } from '../logging.js'
+import { StartError } from '../wiring.js'
+
+/**
+ * With --auto-replace, a member that may have forgotten votes or writes starts over as a new one. Its old data is kept:
+ *
+ *     <data directory>/store-0/UNUSABLE      the next start sets this store aside
+ *     <data directory>/replaced-<time>       one that was set aside
+ */
+const MARK = 'UNUSABLE'
+
+export const STARTS_OVER =
+  'The data of this member cannot be used. It is set aside, and the member joins as a new one'
+
+/** Whether the other members have refused the directory because it is not what they saw last. */
+export const isOutdated = (reason: string): boolean =>
+  reason === REFUSAL_SENTENCES.otherDirectory || reason === REFUSAL_SENTENCES.olderDirectory
+
+/** What makes the server start over; null: it must not, or cannot restart itself. */
+export function startingOver(
+  { autoReplace, dataDir }: Pick<ServerConfig, 'autoReplace' | 'dataDir'>,
+  again: ((reason: string) => void) | undefined,
+): (() => void) | null {
+  if (!autoReplace || again === undefined) return null
+  return () => {
+    writeFileSync(join(dataDir, STORE, MARK), '', { mode: 0o600 })
+    again('Its log may be missing votes and acknowledged writes')
+  }
+}
+
+export const replacedStores = (dataDir: string): string[] =>
+  readdirSync(dataDir).filter(name => name.startsWith(REPLACED))
+
+/** Before anything in the data directory is opened. */
+export async function setUnusableAside(dataDir: string, logger: Logger): Promise<void> {
+  if (!existsSync(join(dataDir, STORE, MARK))) return
+  const before = replacedStores(dataDir).length
+  if (before >= LIMITS.repairsMax)
+    throw new StartError(
+      `This member has replaced its data ${before} times already. Check the disk, remove ${join(dataDir, REPLACED)}*, and start it again.`,
+    )
+  const directory = join(dataDir, `${REPLACED}${new Date().toISOString().replaceAll(':', '')}`)
+  await rename(join(dataDir, STORE), directory)
+  await syncDirectory(dataDir)
+  logger.error({ directory }, STARTS_OVER)
+}

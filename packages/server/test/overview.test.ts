@@ -1,0 +1,192 @@
+import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import type { MemberOverview, MemberReport, ShardOverview } from '@kvorum/model'
+import { SILENT } from '#src/logging.js'
+import { diagnose, type Facts } from '#src/overview/diagnosis.js'
+import { EVENT_KINDS } from '#src/overview/eventKinds.js'
+import { EventLog } from '#src/overview/eventLog.js'
+
+const PACKAGES = fileURLToPath(new URL('../../../', import.meta.url))
+
+t.test('every line of the log that counts as an event is written somewhere', async t => {
+  const source = ['node', 'server']
+    .flatMap(room => {
+      const folder = join(PACKAGES, room, 'src')
+      return readdirSync(folder, { recursive: true, encoding: 'utf8' }).map(path => join(folder, path))
+    })
+    .filter(path => path.endsWith('.ts') && !path.endsWith('eventKinds.ts'))
+    .map(path => readFileSync(path, 'utf8'))
+    .join('\n')
+  for (const text of Object.keys(EVENT_KINDS)) t.ok(source.includes(`'${text}'`), text)
+})
+
+t.test('events outlive a restart, also where their file was cut short or is full', async t => {
+  const folder = t.testdir()
+  const first = new EventLog()
+  const logger = first.over(SILENT)
+  logger.info({ group: 0, term: 3n }, 'Leader elected')
+  logger.info({}, 'nothing that anybody would look for')
+  await first.keepIn(folder)
+  logger.warn({ path: 'x'.repeat(5_000) }, 'something odd')
+  await first.close()
+  appendFileSync(join(folder, 'events.jsonl'), '{"number":1,"te')
+
+  const second = new EventLog()
+  await second.keepIn(folder)
+  t.match(second.latest(10), [
+    { level: 'info', kind: 'election', text: 'Leader elected', facts: { group: 0, term: '3' } },
+    { level: 'warn', kind: 'other', text: 'something odd', facts: {} },
+  ])
+  writeFileSync(join(folder, 'events.jsonl'), 'x'.repeat(600 * 1024))
+  const third = new EventLog()
+  await third.keepIn(folder)
+  third.add('info', 'Leader elected', {})
+  await third.close()
+  t.ok(statSync(join(folder, 'events.jsonl')).size < 1_000)
+})
+
+const WELL: MemberReport = {
+  version: '1',
+  time: '2026-01-01T00:00:00.000Z',
+  uptimeSeconds: 60,
+  isReady: true,
+  problems: [],
+  slowness: null,
+  diskRoom: 'enough',
+  cpu: 0.1,
+  memoryBytes: 1e8,
+  eventLoopDelayMs: 1,
+  diskWriteMs: 2,
+  diskFreeBytes: 5e9,
+  diskTotalBytes: 1e10,
+  dataBytes: 1e6,
+  quotaBytes: 2e9,
+  revision: 7,
+  writesPerSecond: 0,
+  readsPerSecond: 0,
+  callMs: 0,
+  watchers: 3,
+  slowWatchers: 0,
+  leases: 0,
+  certificatesEnd: null,
+  peers: [],
+  replicas: [{ shard: 1, isLeader: true, lag: 0 }],
+}
+
+const member = (id: string, report: MemberReport | null): MemberOverview => ({
+  id,
+  name: `n${id}`,
+  clientUrls: [],
+  peerUrls: [`http://${id}:2380`],
+  isLearner: false,
+  report,
+  silence: report === null ? 'there is no connection to it' : '',
+})
+
+const facts = (members: readonly MemberOverview[], more: Partial<Facts> = {}): Facts => ({
+  cluster: 'c',
+  time: WELL.time,
+  answeredBy: '1',
+  members,
+  shards: [],
+  alarms: [],
+  plan: null,
+  elections: 0,
+  ...more,
+})
+
+const THREE = [member('1', WELL), member('2', WELL), member('3', WELL)]
+
+t.test('the doctor finds one cause for each trouble', async t => {
+  const cases: readonly (readonly [code: string, change: Partial<MemberReport>])[] = [
+    ['slowDisk', { diskWriteMs: 900 }],
+    ['slowDisk', { slowness: 'disk' }],
+    ['eventLoopLate', { eventLoopDelayMs: 300, cpu: 1 }],
+    ['quotaLow', { dataBytes: 1.9e9 }],
+    ['diskLow', { diskFreeBytes: 1e8 }],
+    ['diskFull', { diskFreeBytes: 1e8, diskRoom: 'full' }],
+    ['diskFull', { diskRoom: 'behind', isReady: false, problems: ['the disk is full'] }],
+    ['replicaLags', { replicas: [{ shard: 2, isLeader: false, lag: 50_000 }] }],
+    ['clockDiffers', { time: '2026-01-01T00:00:09.000Z' }],
+    ['certificateEnds', { certificatesEnd: '2026-01-03T00:00:00.000Z' }],
+    ['watchersSlow', { slowWatchers: 1 }],
+    ['notReady', { isReady: false, problems: ['group 1 is loading'] }],
+    ['linkBroken', { peers: [{ id: '3', isConnected: false }] }],
+  ]
+  t.same(diagnose(facts(THREE)), [])
+  for (const [code, change] of cases) {
+    const found = diagnose(facts([member('1', WELL), member('2', { ...WELL, ...change }), member('3', WELL)]))
+    t.match(found, [{ code, member: 'n2', text: /^[A-Z].*\.$/ }], code)
+    t.equal(found.length, 1)
+  }
+})
+
+t.test('the doctor tells once of a quota that is nearly full', async t => {
+  const use = (quota: string, used: number) => ({ quota, unit: 'keys', limit: 100, used }) as const
+  const members = [
+    [use('prefix:a', 90), use('prefix:b', 10)],
+    [use('prefix:a', 92), use('user:c', 80)],
+  ].map((quotas, at) => member(String(at), { ...WELL, quotas }))
+  t.match(diagnose(facts(members)), [
+    { code: 'keyQuotaLow', member: '', text: /^The quota prefix:a has used 92 % of its keys/ },
+    { code: 'keyQuotaLow', member: '', text: /^The quota user:c has used 80 %/ },
+  ])
+  t.equal(diagnose(facts(members)).length, 2)
+})
+
+t.test('the doctor names shards that one zone can stop, where there are zones enough', async t => {
+  const inZones = (letters: string): MemberOverview[] =>
+    letters
+      .split('')
+      .map((zone, at) => ({ ...member(String(at + 1), WELL), ...(zone === '-' ? {} : { zone }) }))
+  const on = (id: number, ...replicas: number[]): ShardOverview => ({
+    id,
+    from: '',
+    to: null,
+    leader: '1',
+    replicas: replicas.map(String),
+    dataBytes: 0,
+    operation: 'none',
+  })
+  const found = (letters: string, ...shards: ShardOverview[]) => diagnose(facts(inZones(letters), { shards }))
+  t.match(found('aAbc', on(1, 1, 3, 4), on(2, 1, 2, 3)), [
+    {
+      code: 'shardInOneZone',
+      text: /^Without zone [aA], shard 2 cannot be written/,
+      next: /moves by itself/,
+    },
+  ])
+  t.match(found('aabc', ...[1, 2, 3, 4].map(id => on(id, 1, 2, 3))), [
+    { text: /4 shards \(1, 2, 3 and more\)/ },
+  ])
+  t.match(found('aaabc', on(1, 1, 2, 3, 4, 5)), [{ next: /^Add members in the other zones/ }])
+  t.same(found('aabb', on(1, 1, 2, 3)), [], 'of two zones one always has a majority')
+  t.same(found('aab-', on(1, 1, 3, 4)), [])
+  t.same(found('----', on(1, 1, 2, 3)), [])
+  t.same(found('aabc', on(1, 1, 2)), [], 'two replicas need each other wherever they are')
+})
+
+t.test('the doctor knows the whole cluster, and names the worst first', async t => {
+  const [first, second] = THREE as [MemberOverview, MemberOverview]
+  t.match(diagnose(facts([first, second, member('3', null)])), [
+    { code: 'memberSilent', severity: 'critical', text: /survives the loss of no other member/ },
+  ])
+  t.match(diagnose(facts([first, member('2', null), member('3', null)])), [
+    { text: /nothing can be written/ },
+    {},
+  ])
+  const split = { kind: 'split', group: 4, at: new Uint8Array(1), reason: 'requestsMany' }
+  const found = diagnose(
+    facts([member('1', { ...WELL, dataBytes: WELL.quotaBytes }), ...THREE.slice(1)], {
+      elections: 9,
+      alarms: [{ member: '2', alarm: 'NOSPACE' }],
+      plan: { replicas: 0, automatic: false, steps: [split as never] },
+    }),
+  )
+  t.same(
+    found.map(({ code }) => code),
+    ['quotaFull', 'leaderChanges', 'shardHot'],
+  )
+})

@@ -1,0 +1,184 @@
+import { request } from 'node:http'
+import t, { type Test } from 'tap'
+import { running, until, type Running } from './harness.js'
+import { ask, withHistory } from './keys.js'
+import { PASSWORD, withUsers } from './users.js'
+
+interface Answer {
+  readonly status: number
+  readonly headers: Headers
+  readonly body: Record<string, unknown> | null
+}
+
+/** One request below `/services`. */
+async function send(
+  { url }: Running,
+  method: string,
+  path: string,
+  body?: object,
+  headers: Record<string, string> = {},
+): Promise<Answer> {
+  const sent = { method, headers, ...(body !== undefined && { body: JSON.stringify(body) }) }
+  const response = await fetch(`${url}/services${path}`, sent)
+  const text = await response.text()
+  return {
+    status: response.status,
+    headers: response.headers,
+    body: text === '' ? null : (JSON.parse(text) as Record<string, unknown>),
+  }
+}
+
+const address = '10.0.0.7:8080'
+const idsOf = ({ body }: Answer): string[] =>
+  ((body?.instances ?? []) as { readonly id: string }[]).map(({ id }) => id)
+const revisionOf = ({ headers }: Answer): string => headers.get('kvorum-revision')!
+
+t.test('an instance is registered, found, changed and removed', async t => {
+  await using server = await withHistory()
+  t.match(await send(server, 'GET', '/billing'), { status: 200, body: { instances: [] } })
+  const full = { address, weight: 3, zone: 'a', tags: ['new'], metadata: { version: 7 } }
+  t.equal((await send(server, 'PUT', '/billing/b1', full)).status, 201)
+  t.equal((await send(server, 'PUT', '/billing/b1', full)).status, 204)
+  t.equal((await send(server, 'PUT', '/billing/b2', { address: '[fd00::7]:80' })).status, 201)
+  const { body } = await send(server, 'GET', '/billing')
+  t.strictSame(body?.instances, [
+    { id: 'b1', ...full, health: 'healthy' },
+    { id: 'b2', address: '[fd00::7]:80', weight: 1, health: 'healthy' },
+  ])
+  t.strictSame(idsOf(await send(server, 'GET', '/billing?zone=a')), ['b1'])
+  t.strictSame(idsOf(await send(server, 'GET', '/billing?tag=new&zone=b')), [])
+  t.match((await send(server, 'GET', '')).body, { services: [{ name: 'billing', healthy: 2, instances: 2 }] })
+  t.equal((await send(server, 'DELETE', '/billing/b1')).status, 204)
+  t.match(await send(server, 'DELETE', '/billing/b1'), { status: 404, body: { code: 'notFound' } })
+  t.strictSame(idsOf(await send(server, 'GET', '/billing')), ['b2'])
+})
+
+t.test('only healthy ones are told, unless all are asked for', async t => {
+  await using server = await running()
+  const check = { kind: 'http', path: '/health', interval: 5 }
+  await send(server, 'PUT', '/web/w1', { address, check })
+  t.strictSame(idsOf(await send(server, 'GET', '/web')), [], 'nobody has looked at it yet')
+  t.match(await send(server, 'GET', '/web?all'), { body: { instances: [{ id: 'w1', health: 'unknown' }] } })
+  const stored = JSON.parse((await ask(server, 'GET', '/services/web/w1')).text) as object
+  const Health = { state: 'healthy', since: 1 }
+  await ask(server, 'PUT', '/services/web/w1', JSON.stringify({ ...stored, Health }))
+  t.strictSame(idsOf(await send(server, 'GET', '/web')), ['w1'])
+  await send(server, 'PUT', '/web/w1', { address, check, weight: 5 })
+  t.strictSame(idsOf(await send(server, 'GET', '/web')), ['w1'], 'what is known of it stays')
+  await send(server, 'PUT', '/web/w1', { address: '10.0.0.8:1', check })
+  t.strictSame(idsOf(await send(server, 'GET', '/web')), [], 'but not for another address')
+})
+
+t.test('what the client library has registered is found by its name', async t => {
+  await using server = await withHistory()
+  await ask(server, 'PUT', '/billing/x1', JSON.stringify({ Op: 0, Addr: address, Metadata: null }))
+  await ask(server, 'PUT', '/billing/readme', 'something else')
+  await send(server, 'PUT', '/billing/b1', { address })
+  t.strictSame(idsOf(await send(server, 'GET', '/billing')), ['b1', 'x1'])
+})
+
+t.test('a time to live ends without heartbeats', async t => {
+  await using server = await withHistory()
+  await send(server, 'PUT', '/a/1?ttl=1', { address })
+  await send(server, 'PUT', '/a/2?ttl=600', { address })
+  await send(server, 'PUT', '/a/3', { address })
+  t.equal((await send(server, 'POST', '/a/2')).status, 204)
+  t.match(await send(server, 'POST', '/a/3'), { status: 400, body: { detail: /without \?ttl/ } })
+  t.match(await send(server, 'POST', '/a/4'), { status: 404 })
+  const gone = await send(server, 'GET', '/a?wait=60')
+  t.strictSame(idsOf(gone), ['2', '3'])
+  t.match(await send(server, 'POST', '/a/1'), { status: 404 })
+  const foreign = { origin: 'http://elsewhere.example' }
+  t.match(await send(server, 'POST', '/a/2', undefined, foreign), { status: 415 }, 'from a page of others')
+})
+
+t.test('waiting for changes', async t => {
+  await using server = await withHistory()
+  const before = await send(server, 'PUT', '/a/1', { address, zone: 'x' })
+  const waiting = send(server, 'GET', `/a?wait=60&after=${revisionOf(before)}&zone=x`)
+  await send(server, 'PUT', '/a/2', { address, zone: 'y' })
+  await send(server, 'PUT', '/b/1', { address, zone: 'x' })
+  await send(server, 'PUT', '/a/3', { address, zone: 'x' })
+  t.strictSame(idsOf(await waiting), ['1', '3'], 'the others are of no interest')
+  const since = await send(server, 'GET', `/a?wait&after=${revisionOf(before)}`)
+  t.strictSame(idsOf(since), ['1', '2', '3'], 'what has happened meanwhile is told at once')
+  const quiet = await send(server, 'GET', `/a?wait=1&after=${revisionOf(since)}`)
+  t.equal(quiet.status, 204)
+  t.strictSame(idsOf(await send(server, 'GET', '/a?wait&after=0')), ['1', '2', '3'])
+})
+
+/** The lists that a stream of events has told so far. */
+function following(t: Test, { url }: Running, path: string): () => string[][] {
+  let text = ''
+  const stream = request(`${url}/services${path}`, answer => {
+    answer.setEncoding('utf8').on('data', (chunk: string) => (text += chunk))
+    answer.on('error', () => {})
+  })
+  stream.on('error', () => {}).end()
+  t.teardown(() => stream.destroy())
+  return () =>
+    [...text.matchAll(/^data: (.*)$/gm)].map(([, data]) =>
+      (JSON.parse(data!) as { instances: { id: string }[] }).instances.map(({ id }) => id),
+    )
+}
+
+t.test('following changes', async t => {
+  await using server = await withHistory()
+  await send(server, 'PUT', '/a/1', { address })
+  const told = following(t, server, '/a?watch')
+  await until(() => told().length === 1, 'how it is')
+  await send(server, 'PUT', '/a/2', { address })
+  await until(() => told().length === 2, 'a change')
+  await send(server, 'PUT', '/a/2', { address })
+  await send(server, 'DELETE', '/a/1')
+  await until(() => told().length === 3, 'the next one')
+  t.strictSame(told(), [['1'], ['1', '2'], ['2']])
+})
+
+t.test('what makes no sense is refused before anything is written', async t => {
+  await using server = await running()
+  const refused: readonly (readonly [string, object, RegExp])[] = [
+    ['/Billing/1', { address }, /small letters/],
+    ['/a_b/1', { address }, /small letters/],
+    ['/a/1%2F2', { address }, /the id of an instance/],
+    ['/a/1', {}, /address is missing/],
+    ['/a/1', { address: '10.0.0.7' }, /host and a port/],
+    ['/a/1', { address: 'http://10.0.0.7:80' }, /host and a port/],
+    ['/a/1', { address: '10.0.0.7:0' }, /host and a port/],
+    ['/a/1', { address, weight: -1 }, /weight/],
+    ['/a/1', { address, zone: 'a b' }, /zone/],
+    ['/a/1', { address, tags: Array.from({ length: 33 }, () => 't') }, /tags/],
+    ['/a/1', { address, port: 1 }, /knows no "port"/],
+    ['/a/1', { address, check: { kind: 'script' } }, /check.kind/],
+    ['/a/1', { address, check: { kind: 'tcp', path: '/' } }, /knows no "path"/],
+    ['/a/1', { address, check: { kind: 'http', path: 'health' } }, /check.path/],
+    ['/a/1', { address, check: { kind: 'http', path: '/a b\r\n' } }, /check.path/],
+    ['/a/1', { address, check: { kind: 'http', interval: 0 } }, /check.interval/],
+    ['/a/1', { address, metadata: 'x'.repeat(20_000) }, /at most 16384 bytes/],
+    ['/a/1?ttl=0', { address }, /\?ttl/],
+  ]
+  for (const [path, body, detail] of refused) {
+    const answer = await send(server, 'PUT', path, body)
+    t.match(answer, { status: 400, body: { code: 'malformed', detail } }, `${path} ${String(detail)}`)
+  }
+  for (const query of ['?watch&wait', '?after=3', '?zone=', '?wait=601', '?prefix'])
+    t.match(await send(server, 'GET', `/a${query}`), { status: 400 }, query)
+  t.match(await send(server, 'POST', '/a', {}), { status: 405, body: { detail: /\/services\/<name>/ } })
+  t.equal(server.node.seen.filter(({ request: { kind } }) => kind === 'write').length, 0)
+})
+
+t.test('users see and change what they may read and write as keys', async t => {
+  await using server = await running()
+  await withUsers(server)
+  const as = (name: string) => ({
+    authorization: `Basic ${Buffer.from(`${name}:${PASSWORD}`).toString('base64')}`,
+  })
+  t.equal((await send(server, 'PUT', '/w/1', { address }, as('root'))).status, 201)
+  t.equal((await send(server, 'PUT', '/w/2', { address }, as('writer'))).status, 403)
+  t.equal((await send(server, 'DELETE', '/w/1', undefined, as('writer'))).status, 403)
+  t.equal((await send(server, 'GET', '/w')).status, 401)
+  t.equal((await send(server, 'GET', '', undefined, as('reader'))).status, 403)
+  t.equal((await send(server, 'GET', '/w', undefined, as('reader'))).status, 403)
+  t.strictSame(idsOf(await send(server, 'GET', '/w', undefined, as('root'))), ['1'])
+  t.match(await send(server, 'GET', '/w', undefined, as('writer')), { status: 200, body: { instances: [] } })
+})

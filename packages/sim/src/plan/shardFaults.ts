@@ -1,0 +1,101 @@
+import { LEVEL } from '@kvorum/model'
+import type { Random } from '../determinism/random.js'
+import { SECOND } from '../determinism/schedule.js'
+import { NEVER, type Recurring, type SwarmOptions } from './swarm.js'
+
+/** Adds one family of faults to a run with several shards. */
+export type ShardFaults = (swarm: SwarmOptions, random: Random) => SwarmOptions
+
+const sometimes = (random: Random, fault: Recurring): Recurring => (random.chance(0.4) ? fault : NEVER)
+
+/** Few requests and few other faults, so that runs are quick and the cluster gets work done between the new faults. */
+function lighten(swarm: SwarmOptions, random: Random): SwarmOptions {
+  const { cluster, workload, faults } = swarm
+  return {
+    ...swarm,
+    cluster: { ...cluster, nodes: Math.min(5, Math.max(3, cluster.nodes)) },
+    workload: {
+      ...workload,
+      clients: Math.min(4, workload.clients),
+      watchers: Math.min(2, workload.watchers),
+      rate: Math.min(20, workload.rate),
+      safetyTime: Math.round(workload.safetyTime * 0.6),
+    },
+    faults: {
+      ...faults,
+      partition: { ...faults.partition, ...sometimes(random, faults.partition) },
+      pause: sometimes(random, faults.pause),
+      oracle: sometimes(random, faults.oracle),
+      membership: sometimes(random, faults.membership),
+    },
+  }
+}
+
+export const withBrokenDisks: ShardFaults = (base, random) => {
+  const swarm = lighten(base, random)
+  const { faults, upkeep } = swarm
+  const damage = random.pick([
+    { bitRotChance: 1 },
+    { sectorChance: 0.7 },
+    { rowRotChance: 0.7 },
+    { rowRotChance: 1 },
+    { bitRotChance: 0.3, sectorChance: 0.3, rowRotChance: 0.3 },
+    { fullChance: 1, fullTogetherChance: random.pick([0, 0.3, 1]) },
+  ])
+  const others = { fullChance: random.pick([0, 0, 1]), errorChance: random.pick([0, 0, 0.0005]) }
+  return {
+    ...swarm,
+    cluster: { ...swarm.cluster, replacesDamaged: true },
+    upkeep: {
+      compactAfterMs: upkeep?.compactAfterMs ?? 0,
+      checkAfterCompactionMs: upkeep?.checkAfterCompactionMs ?? 0,
+      // A member that waits for its rows cannot pass a check at the start.
+      checkAtStart: false,
+      // Finds damaged rows that no client reads.
+      checkEveryMs: 5_000,
+    },
+    faults: {
+      ...faults,
+      crash: { every: 2 * SECOND, lastsMax: SECOND, powerLoss: true, allAtOnceChance: 0.2 },
+      disk: { ...faults.disk, ...others, ...damage },
+      // Together with a damaged member, one that is wiped or removed could be the majority of a shard.
+      membership: NEVER,
+    },
+  }
+}
+
+export const withBrokenClocks: ShardFaults = (base, random) => {
+  const swarm = lighten(base, random)
+  return {
+    ...swarm,
+    faults: {
+      ...swarm.faults,
+      partition: { every: 3 * SECOND, lastsMax: 3 * SECOND, kinds: ['oneWay', 'isolateIn', 'isolateOut'] },
+      clock: {
+        driftMax: random.pick([0, 0.05, 1]),
+        wallJumpMax: random.pick([1_000, 3_600_000]),
+        freeze: { every: 3 * SECOND, lastsMax: 4 * SECOND },
+      },
+    },
+  }
+}
+
+/** Level 3 has neither lent sessions nor zones, so these formats come into use during the run. */
+export const withUpgrades: ShardFaults = (base, random) => {
+  const swarm = lighten(base, random)
+  return { ...swarm, cluster: { ...swarm.cluster, upgraded: true, level: random.pick([3, 5, LEVEL]) } }
+}
+
+/** Shards are split and merged all the time, so that keys leave a shard and come back. */
+export const withMerges: ShardFaults = (base, random) => {
+  const swarm = random.pick([lighten, lighten, withBrokenDisks, withBrokenClocks])(base, random)
+  const every = random.int(SECOND / 2, 2 * SECOND)
+  const { cluster, workload, faults } = swarm
+  return {
+    ...swarm,
+    cluster: { ...cluster, splitEvery: every, mergeEvery: every / 2, wideWatches: true },
+    // Long enough for the level to be raised, which needs all members at once.
+    workload: { ...workload, rate: Math.min(10, workload.rate), safetyTime: 30 * SECOND },
+    faults: { ...faults, crash: { ...faults.crash, every: faults.crash.every * 2 } },
+  }
+}

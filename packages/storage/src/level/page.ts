@@ -1,0 +1,59 @@
+import type { ClassicLevel } from 'classic-level'
+import { assert, EMPTY, type StorePage, type StoreRow, type StoreScan } from '@kvorum/model'
+import { takesRow } from '../engine.js'
+
+/** `level` exports the same class; its types leave out approximateSize, so it is imported from where it lives. */
+export type Database = ClassicLevel<Uint8Array, Uint8Array>
+export type Snapshot = ReturnType<Database['snapshot']>
+
+/** Rows read from LevelDB at a time, and the bytes it may gather for them. */
+const READ_ROWS_MAX = 256
+const READ_BYTES_MAX = 256 * 1024
+
+/** Rejects if LevelDB has stepped over damage on its way. */
+export async function readPage(db: Database, scan: StoreScan, snapshot: Snapshot): Promise<StorePage> {
+  assert(scan.rowsMax > 0, () => 'a page must have room for at least one row')
+  const { gte, lt, reverse, values } = scan
+  const stop = new AbortController()
+  const cursor = db.iterator({
+    gte,
+    lt,
+    reverse,
+    values,
+    snapshot,
+    signal: stop.signal,
+    highWaterMarkBytes: READ_BYTES_MAX,
+  })
+  const rows: StoreRow[] = []
+  const fill = { rows: 0, bytes: 0 }
+  try {
+    for (;;) {
+      // One row beyond the page tells whether there is more.
+      const items = await cursor.nextv(Math.min(scan.rowsMax + 1 - rows.length, READ_ROWS_MAX))
+      if (items.length === 0) return { rows, more: false }
+      for (const [key, found] of items) {
+        const value = values ? found : EMPTY
+        if (!takesRow(fill, scan, key.length + value.length)) {
+          await endEarly(cursor, stop)
+          return { rows, more: true }
+        }
+        rows.push({ key, value })
+      }
+    }
+  } finally {
+    await cursor.close()
+  }
+}
+
+/**
+ * LevelDB skips blocks that it cannot read, and classic-level reports that only when an iterator ends. An aborted one ends
+ * without reading more. Its public `nextv` would reject before it asks LevelDB.
+ */
+async function endEarly(cursor: object, stop: AbortController): Promise<void> {
+  stop.abort('the page is full')
+  try {
+    await (cursor as { _nextv(size: number): Promise<unknown> })._nextv(1)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'LEVEL_ABORTED') throw error
+  }
+}
