@@ -112,6 +112,37 @@ t.test('a merged page is what the store would say with the layers written', asyn
   t.pass('3000 runs')
 })
 
+t.test('scans between writes see the newest rows, and a layer keeps few runs for them', async t => {
+  const random = createRandom(3)
+  const overlay = createOverlay()
+  const rows = new Map<string, string>()
+  const scan = {
+    gte: utf8('0'),
+    lt: utf8('a'),
+    reverse: false,
+    values: true,
+    rowsMax: 1000,
+    bytesMax: 100_000,
+  }
+  const scanned = (layers: Parameters<typeof mergePage>[0]): string =>
+    mergePage(layers, scan, { rows: [], more: false })
+      .rows.map(({ key, value }) => `${toKeyString(key)}=${toKeyString(value)}`)
+      .join()
+  let earlier = { layers: overlaySnapshot(overlay).layers, wanted: '' }
+  for (let i = 0; i < 1000; i++) {
+    const key = String(10 + random.below(60))
+    const isDeleted = random.chance(0.3)
+    overlayPut(overlay, { key: utf8(key), value: isDeleted ? null : utf8(String(i)) })
+    if (isDeleted) rows.delete(key)
+    else rows.set(key, `${key}=${i}`)
+    const now = { layers: overlaySnapshot(overlay).layers, wanted: [...rows.values()].sort().join() }
+    for (const { layers, wanted } of [now, earlier])
+      if (scanned(layers) !== wanted) t.equal(scanned(layers), wanted)
+    if (random.chance(0.1)) earlier = now
+  }
+  t.ok(overlay.active.sorted().length <= Math.log2(1000) + 1)
+})
+
 t.test('a layer snapshot does not see later writes, and knows when it is stale', async t => {
   const overlay = createOverlay()
   overlayPut(overlay, { key: utf8('a'), value: utf8('1') })

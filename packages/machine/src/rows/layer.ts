@@ -1,7 +1,8 @@
-import { assert, type StoreWrite, toKeyString } from '@kvorum/model'
+import { type StoreWrite, toKeyString } from '@kvorum/model'
 import { type Keys, sortByKey } from './keyOrder.js'
 import { DELETED, growBlock, holdsAt } from './rowBytes.js'
 import { TABLES } from './rowKeys.js'
+import { type SortedRun, sortRun, withRun } from './sortedRuns.js'
 
 /**
  * Rows in the order in which they were written, newer ones in front of older ones of the same key. Thousands are written a
@@ -19,7 +20,8 @@ export class Layer implements Keys {
   #heads = new Uint32Array(ROWS_MIN)
   /** 1: there is a newer row of the same key. */
   #old = new Uint8Array(ROWS_MIN)
-  #order: Order | null = null
+  #runs: readonly SortedRun[] = []
+  #sortedRows = 0
 
   /** Copies the row and returns where it lies in `block`. `value` null: it is deleted. */
   put(key: Uint8Array, value: Uint8Array | null, hash: number): number {
@@ -106,18 +108,16 @@ export class Layer implements Keys {
     return rows.subarray(0, count)
   }
 
-  /** All rows in the order of their keys, for scans; built when one comes, from what was written since the last. */
-  ordered(): Order {
-    const known = this.#order
-    if (known !== null && known.rows.length === this.size) return known
-    const from = known?.rows.length ?? 0
-    const added = Array.from({ length: this.size - from }, (_, i) => ({
-      row: from + i,
-      key: toKeyString(this.keyAt(from + i)),
-    }))
-    added.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : b.row - a.row))
-    this.#order = mergeOrders(known, added)
-    return this.#order
+  /** All rows in the order of their keys, for scans. What was written since the last scan is sorted when the next one comes. */
+  sorted(): readonly SortedRun[] {
+    if (this.#sortedRows < this.size) {
+      this.#runs = withRun(
+        this.#runs,
+        sortRun(this.#sortedRows, this.size, row => toKeyString(this.keyAt(row))),
+      )
+      this.#sortedRows = this.size
+    }
+    return this.#runs
   }
 
   /** The row that was written at `free`: a key with this hash, and its value behind it. */
@@ -170,101 +170,8 @@ const HASH = 4
 /** The row before it in the same bucket, counted from 1. */
 const NEXT = 5
 
-/** Keys and the numbers of their rows, side by side; of equal keys the newest row first. */
-interface Order {
-  readonly keys: readonly string[]
-  readonly rows: readonly number[]
-}
-
-function mergeOrders(known: Order | null, added: readonly { key: string; row: number }[]): Order {
-  const keys: string[] = []
-  const rows: number[] = []
-  let next = 0
-  const takeUpTo = (key: string | null): void => {
-    // Newer than all that is known, so they come first where the keys are equal.
-    for (; next < added.length && (key === null || added[next]!.key <= key); next++) {
-      keys.push(added[next]!.key)
-      rows.push(added[next]!.row)
-    }
-  }
-  known?.keys.forEach((key, i) => {
-    takeUpTo(key)
-    keys.push(key)
-    rows.push(known.rows[i]!)
-  })
-  takeUpTo(null)
-  return { keys, rows }
-}
-
 /** What a layer had at some moment: later writes do not show. */
 export interface LayerView {
   readonly layer: Layer
   readonly size: number
-}
-
-/** Walks the rows of a layer in the order of their keys, the newest of each. */
-export class LayerScan {
-  /** The row that it stands at; null: it is at its end. */
-  key: string | null = null
-  readonly #layer: Layer
-  readonly #size: number
-  readonly #order: Order
-  readonly #end: string
-  readonly #reverse: boolean
-  #at: number
-  #row = -1
-
-  /** From `start` up to `end`, or, in reverse, from before `start` down to `end`. */
-  constructor({ layer, size }: LayerView, start: string, end: string, reverse: boolean) {
-    this.#layer = layer
-    this.#size = size
-    this.#order = layer.ordered()
-    this.#end = end
-    this.#reverse = reverse
-    const first = firstNotBelow(this.#order.keys, start)
-    this.#at = reverse ? first - 1 : first
-    this.advance()
-  }
-
-  get write(): StoreWrite {
-    assert(this.key !== null, () => 'a scan that has ended has no row')
-    return { key: this.#layer.keyAt(this.#row), value: this.#layer.valueAt(this.#row) }
-  }
-
-  advance(): void {
-    const { keys } = this.#order
-    while (this.#at >= 0 && this.#at < keys.length) {
-      const key = keys[this.#at]!
-      if (this.#reverse ? key < this.#end : key >= this.#end) break
-      this.#row = this.#take(key)
-      if (this.#row >= 0) {
-        this.key = key
-        return
-      }
-    }
-    this.key = null
-  }
-
-  /** The newest row of a key that the view has, or -1; goes behind the last one of the key. */
-  #take(key: string): number {
-    const { keys, rows } = this.#order
-    const step = this.#reverse ? -1 : 1
-    let found = -1
-    for (; keys[this.#at] === key; this.#at += step) {
-      const row = rows[this.#at]!
-      if (row < this.#size && row > found) found = row
-    }
-    return found
-  }
-}
-
-function firstNotBelow(keys: readonly string[], key: string): number {
-  let low = 0
-  let high = keys.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (keys[middle]! < key) low = middle + 1
-    else high = middle
-  }
-  return low
 }

@@ -7,7 +7,8 @@ import {
   type StoreWrite,
   toKeyString,
 } from '@kvorum/model'
-import { LayerScan, type LayerView } from './layer.js'
+import type { LayerView } from './layer.js'
+import { RunScan } from './runScan.js'
 
 /** Rows of the store with the layers over them. */
 export interface MergedPage {
@@ -49,7 +50,9 @@ interface Overrides {
 /** The newest write per row in the covered range, in scan order; the range shrinks if they are very many. */
 function collect(layers: readonly LayerView[], scan: StoreScan, covered: Covered): Overrides {
   const start = toKeyString(scan.reverse ? scan.lt : scan.gte)
-  const sources = layers.map(view => new LayerScan(view, start, covered.end, scan.reverse))
+  const sources = layers.flatMap(view =>
+    view.layer.sorted().map(run => new RunScan(view, run, start, covered.end, scan.reverse)),
+  )
   const writes: StoreWrite[] = []
   const writesMax = 2 * scan.rowsMax
   let bytes = 0
@@ -66,9 +69,9 @@ function collect(layers: readonly LayerView[], scan: StoreScan, covered: Covered
   }
 }
 
-/** The one that stands at the first row of all; of equal ones the newest layer's. */
-function firstSource(sources: readonly LayerScan[], reverse: boolean): LayerScan | null {
-  let first: LayerScan | null = null
+/** The one that stands at the first row of all; of equal ones the newest run's. */
+function firstSource(sources: readonly RunScan[], reverse: boolean): RunScan | null {
+  let first: RunScan | null = null
   for (const source of sources) {
     const { key } = source
     if (key === null) continue
