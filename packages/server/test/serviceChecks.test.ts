@@ -93,8 +93,21 @@ t.test('whoever does not answer fails by the timeout', async t => {
   t.type(await check, 'string', 'nor is it waited for when this member stops')
 })
 
+t.test('an answer that switches protocols ends the check', async t => {
+  const upgrade = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
+  const server = createTcpServer(socket =>
+    socket.on('error', () => {}).once('data', () => socket.write(upgrade)),
+  )
+  const address = await serving(t, server)
+  t.equal(
+    await runCheck({ address, check: http() }, parts, open),
+    'the connection was closed without an answer',
+  )
+})
+
 t.test('no more checks are under way than there may be, and none is left out', async t => {
-  const schedule = new Schedule(3)
+  let late = 0
+  const schedule = new Schedule(3, () => late++)
   let underWay = 0
   let most = 0
   const ran = new Set<number>()
@@ -114,6 +127,7 @@ t.test('no more checks are under way than there may be, and none is left out', a
     return ran.size === 20
   }, 'a turn for everybody')
   t.equal(most, 3)
+  t.ok(late > 0, 'those that waited longer than their interval are reported')
   schedule.remove(all[0]!)
   t.equal(schedule.size, 19)
   schedule.clear()

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { networkIn } from '#src/config/validateServices.js'
 import { blockList, mayCheck, placeOf, type CheckRules } from '#src/services/mayCheck.js'
-import { memberPlaces } from '#src/services/places.js'
+import { memberPlaces, namedPlaces } from '#src/services/places.js'
 import { verdictOn } from '#src/services/verdict.js'
 import { configOf } from './harness.js'
 
@@ -116,6 +116,20 @@ t.test('where members listen nothing is checked, whatever is allowed', async t =
     t.match(mayCheck(address, port, allowing), { reason: /a member of this cluster/ }, `${address} ${port}`)
   t.ok(mayCheck('10.0.0.1', 8080, allowing).ok, 'a service beside it')
   t.equal(placeOf('::FFFF:10.0.0.1', 1), placeOf('10.0.0.1', 1))
+})
+
+t.test('members that are known by name are looked up, for their own ports only', async t => {
+  const asked: string[] = []
+  const resolve = async (host: string): Promise<readonly string[]> => {
+    asked.push(host)
+    if (host === 'gone') throw new Error('ENOTFOUND')
+    return ['10.0.0.7']
+  }
+  const urls = { clientUrls: ['http://b:4001', 'http://gone:4001'], peerUrls: ['http://10.0.0.2:4002'] }
+  const members = [{ name: 'b', learner: false, id: 2n as never, ...urls }]
+  t.strictSame(await namedPlaces(members, 4001, resolve), [placeOf('10.0.0.7', 4001)])
+  t.strictSame(await namedPlaces(members, 8080, resolve), [])
+  t.strictSame(asked, ['b', 'gone'])
 })
 
 t.test('flags that make no sense are refused', async t => {

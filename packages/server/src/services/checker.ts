@@ -26,6 +26,7 @@ import { verdictOn } from './verdict.js'
 /** How often a member looks whether it leads, and how long it waits after a refusal, or where there is no service. */
 const LOOK_MS = 250
 const AGAIN_MS = 1_000
+const TELL_LATE_MS = 60_000
 /** Of an instance, with what is found out about it. */
 const CHECKED_BYTES_MAX = LIMITS.serviceBytesMax + 1024
 const NOTHING = 'there is nothing to check'
@@ -43,11 +44,12 @@ export interface CheckerParts extends CheckParts {
 export class Checker {
   readonly #edge: Edge
   readonly #parts: CheckerParts
-  readonly #schedule = new Schedule(LIMITS.serviceChecksAtOnceMax)
+  readonly #schedule = new Schedule(LIMITS.serviceChecksAtOnceMax, waitedMs => this.#tellLate(waitedMs))
   readonly #checked = new Map<string, Checked>()
   readonly #timer: NodeJS.Timeout
   #reign: AbortController | null = null
   #isFull = false
+  #toldLateAt = -Infinity
 
   /** `edge`: one that may read and write all services. */
   constructor(edge: Edge, parts: CheckerParts) {
@@ -154,6 +156,15 @@ export class Checker {
     this.#drop(key)
     const bytesMax = CHECKED_BYTES_MAX
     this.#edge.logger.warn({ bytesMax }, 'an instance of a service is too large to be checked')
+  }
+
+  #tellLate(waitedMs: number): void {
+    if (performance.now() < this.#toldLateAt + TELL_LATE_MS) return
+    this.#toldLateAt = performance.now()
+    this.#edge.logger.warn(
+      { waitedMs: Math.round(waitedMs), atOnce: LIMITS.serviceChecksAtOnceMax },
+      'Checks of services start late. Remove instances that do not answer, or shorten their timeouts',
+    )
   }
 
   #tellFull(): void {

@@ -18,12 +18,25 @@ export function memberPlaces(config: Listening, members: readonly Member[]): Rea
     ...config.listenPeer,
     ...config.services.dnsListen,
   ]
-  const told = members
+  return new Set([...own, ...toldBy(members)].flatMap(placesOf))
+}
+
+/** Where members listen on this port whose URLs have names instead of addresses. */
+export async function namedPlaces(
+  members: readonly Member[],
+  port: number,
+  resolve: (host: string) => Promise<readonly string[]>,
+): Promise<readonly string[]> {
+  const named = toldBy(members).filter(place => place.port === port && isIP(place.host) === 0)
+  const addresses = await Promise.all(named.map(({ host }) => resolve(host).catch(() => [])))
+  return addresses.flat().map(address => placeOf(address, port))
+}
+
+const toldBy = (members: readonly Member[]): readonly HostPort[] =>
+  members
     .flatMap(({ clientUrls, peerUrls }) => [...clientUrls, ...peerUrls])
     .map(url => hostPortIn(url.replace(/^[a-z]+:\/\//i, '').replace(/\/$/, '')))
     .filter(place => place !== null)
-  return new Set([...own, ...told].flatMap(placesOf))
-}
 
 const placesOf = ({ host, port }: HostPort): readonly string[] =>
   hostsOf(host).map(address => placeOf(address, port))

@@ -9,7 +9,7 @@ export type Outcome = string | null
 
 export interface CheckParts {
   /** Whether it may be dialled: the address as it is to be. */
-  readonly may: (address: string, port: number) => Parsed<string>
+  readonly may: (address: string, port: number) => Parsed<string> | Promise<Parsed<string>>
   /** The addresses of a name; rejects where there are none. */
   readonly resolve: (host: string, timeoutMs: number) => Promise<readonly string[]>
 }
@@ -29,7 +29,7 @@ export async function runCheck(
   const due = performance.now() + timeoutMs
   const found = await addressOf(place, parts, timeoutMs)
   if (!found.ok) return found.reason
-  const allowed = parts.may(found.value, place.port)
+  const allowed = await parts.may(found.value, place.port)
   if (!allowed.ok) return allowed.reason
   const socket = connect({ host: allowed.value, port: place.port })
   // Whatever comes after the answer is of no interest.
@@ -100,6 +100,8 @@ const answered = (
       resolve(isExpected ? null : `status ${statusCode}`)
       response.destroy()
     })
+    // An answer that switches protocols brings neither a response nor an error.
+    asked.on('close', () => resolve('the connection was closed without an answer'))
     asked.on('error', error => resolve(reasonOf(error))).end()
   })
 

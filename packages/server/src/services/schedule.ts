@@ -8,13 +8,17 @@ export interface Recurring {
 /** Runs each at its interval, at most so many of them at a time; the others wait for their turn. */
 export class Schedule {
   readonly #atOnceMax: number
+  readonly #late: (waitedMs: number) => void
   /** With what each waits for; null: it is under way, or about to be. */
   readonly #timers = new Map<Recurring, NodeJS.Timeout | null>()
-  readonly #waiting = new Set<Recurring>()
+  /** With the time at which each became due. */
+  readonly #waiting = new Map<Recurring, number>()
   #underWay = 0
 
-  constructor(atOnceMax: number) {
+  /** `late` hears of each that has waited for its turn longer than its interval. */
+  constructor(atOnceMax: number, late: (waitedMs: number) => void) {
     this.#atOnceMax = atOnceMax
+    this.#late = late
   }
 
   get size(): number {
@@ -39,14 +43,16 @@ export class Schedule {
   }
 
   #due(recurring: Recurring): void {
-    this.#waiting.add(recurring)
+    this.#waiting.set(recurring, performance.now())
     this.#fill()
   }
 
   #fill(): void {
-    for (const recurring of this.#waiting) {
+    for (const [recurring, dueAt] of this.#waiting) {
       if (this.#underWay >= this.#atOnceMax) return
       this.#waiting.delete(recurring)
+      const waitedMs = performance.now() - dueAt
+      if (waitedMs > recurring.intervalMs()) this.#late(waitedMs)
       void this.#run(recurring)
     }
   }

@@ -3,12 +3,13 @@ import type { ServerConfig } from '../config/config.js'
 import type { Edge } from '../edge/edge.js'
 import { Checker } from './checker.js'
 import { blockList, mayCheck, type CheckRules } from './mayCheck.js'
-import { memberPlaces } from './places.js'
+import { memberPlaces, namedPlaces } from './places.js'
 import { resolveName } from './runCheck.js'
 import { trusted } from './trusted.js'
 
 /** How long the addresses of members are taken to be the same. */
 const PLACES_MS = 5_000
+const RESOLVE_MS = 1_000
 
 /** Checks services for as long as this member leads the cluster. */
 export function checkServices(edge: Edge, config: ServerConfig, registry: Registry): Checker {
@@ -30,7 +31,11 @@ export function checkServices(edge: Edge, config: ServerConfig, registry: Regist
     return (rules = { allow, only, members: memberPlaces(config, edge.node.members()) })
   }
   return new Checker(trusted(edge), {
-    may: (address, port) => mayCheck(address, port, current()),
+    may: async (address, port) => {
+      const named = await namedPlaces(edge.node.members(), port, host => resolveName(host, RESOLVE_MS))
+      const known = current()
+      return mayCheck(address, port, { ...known, members: new Set([...known.members, ...named]) })
+    },
     resolve: resolveName,
     counted: isPassed => checks.inc({ outcome: isPassed ? 'passed' : 'failed' }),
   })
