@@ -145,6 +145,12 @@ t.test(
       'an answer over DNS without a majority',
       async () => (await overDns(last, '_web._tcp.kvorum')) === second!.address,
     )
+    await holds('the last member to stop naming itself', () =>
+      last.resolveSrv('_etcd-client._tcp.kvorum').then(
+        () => false,
+        (error: NodeJS.ErrnoException) => error.code === 'ESERVFAIL',
+      ),
+    )
   },
 )
 

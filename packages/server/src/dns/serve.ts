@@ -9,6 +9,9 @@ import { remembered } from './remembered.js'
 import { Responder, type Outcome } from './responder.js'
 import { sourceOf } from './source.js'
 
+/** Between two lines of the log about questions that were not answered. */
+const TELL_MS = 60_000
+
 /** Answers DNS where --dns-listen says so. Rejects with a StartError where an address cannot be used. */
 export async function serveDns(
   edge: Edge,
@@ -23,7 +26,16 @@ export async function serveDns(
     labelNames: ['outcome'],
     registers: [registry],
   })
-  const counted = (outcome: Outcome): void => questions.inc({ outcome })
+  let toldAt = -Infinity
+  const counted = (outcome: Outcome): void => {
+    questions.inc({ outcome })
+    if ((outcome !== 'FORMERR' && outcome !== 'dropped') || performance.now() < toldAt + TELL_MS) return
+    toldAt = performance.now()
+    edge.logger.warn(
+      { outcome },
+      'A DNS question was malformed or dropped. kvorum_dns_questions_total counts all of them',
+    )
+  }
   const source = remembered(sourceOf(trusted(edge), zone), () => performance.now())
   const responder = new Responder({ domain, source, random: Math.random, counted })
   const listener = new DnsListener(

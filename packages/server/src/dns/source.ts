@@ -4,7 +4,7 @@ import {
   isHealthy,
   LIMITS,
   serviceFolders,
-  type KvNode,
+  type Member,
   type ServiceInstance,
 } from '@kvorum/model'
 import type { Edge } from '../edge/edge.js'
@@ -23,7 +23,7 @@ export const sourceOf = (edge: Edge, zone: string): DnsSource => ({
     const instances = await instancesOf(edge, service)
     return instances.length === 0 ? null : placesOf(instances.filter(isHealthy), zone)
   },
-  members: (side, secure) => Promise.resolve(memberPlaces(edge.node, side, secure)),
+  members: (side, secure) => memberPlaces(edge, side, secure),
 })
 
 async function instancesOf(edge: Edge, service: string): Promise<readonly ServiceInstance[]> {
@@ -45,18 +45,23 @@ async function instancesIn(edge: Edge, folder: string, signal: AbortSignal): Pro
 }
 
 /**
- * Members by the URLs that they tell. Clients get those that this one can reach; a new member needs all of them, to know
- * whose cluster it joins.
+ * Members by the URLs that they tell. Clients get those that serve; a new member needs all of them, to know whose cluster it
+ * joins.
  */
-function memberPlaces(node: KvNode, side: 'client' | 'peer', secure: boolean): readonly Place[] {
-  const away = new Set(node.status().peers.flatMap(peer => (peer.connected ? [] : [peer.node])))
+async function memberPlaces(edge: Edge, side: 'client' | 'peer', secure: boolean): Promise<readonly Place[]> {
+  const members = side === 'peer' ? edge.node.members() : await servingMembers(edge)
   const scheme = secure ? 'https://' : 'http://'
-  return node
-    .members()
-    .filter(({ id, learner }) => side === 'peer' || (!learner && !away.has(id)))
+  return members
     .flatMap(({ clientUrls, peerUrls }) => (side === 'client' ? clientUrls : peerUrls))
     .filter(url => url.startsWith(scheme))
     .map(url => hostPortIn(url.slice(scheme.length).replace(/\/$/, '')))
     .filter(place => place !== null)
     .map(place => ({ ...place, weight: 1, priority: 0 }))
+}
+
+/** Rejects if it knows none: this member may be cut off, and the resolver should ask another. */
+async function servingMembers({ overview }: Edge): Promise<readonly Member[]> {
+  const voters = (await overview.readyMembers()).filter(({ learner }) => !learner)
+  if (voters.length === 0) throw new Error('no member is known to be ready')
+  return voters
 }

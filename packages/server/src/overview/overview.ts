@@ -98,6 +98,12 @@ export class Overview {
     }
   }
 
+  /** Those that say they serve, and those of an older release that are connected. */
+  async readyMembers(): Promise<readonly Member[]> {
+    const told = await this.askEach<boolean>('ready')
+    return told.filter(({ value, isOlder }) => value ?? isOlder).map(({ member }) => member)
+  }
+
   /** What each member answers, this one too. */
   askEach<Value>(question: string): Promise<(Heard<Value> & { readonly member: Member })[]> {
     return Promise.all(
@@ -113,6 +119,7 @@ export class Overview {
     const ofTimes = answerOfTimes(this.#times, question)
     if (ofTimes !== undefined) return ofTimes
     const [, limit] = /^events (\d{1,6})$/.exec(question) ?? []
+    if (question === 'ready') return JSON.stringify(this.#node.status().ready)
     if (question === 'report') return JSON.stringify(await this.#own())
     return limit === undefined ? '' : this.#events.asJson(Math.min(Number(limit), EVENTS_MAX))
   }
