@@ -26,6 +26,8 @@ export interface Finding {
   readonly severity: 'critical' | 'warning'
   /** Name of the member that it is about; '': the cluster. */
   readonly member: string
+  /** Tells findings of one code and member apart: a shard, a quota, a zone, or the other end of a link. */
+  readonly subject?: string
   /** A sentence. */
   readonly text: string
   /** What to do about it, with the command that helps. */
@@ -62,7 +64,7 @@ export interface MemberReport {
   /** Processors in use, on average over the last seconds. */
   readonly cpu: number
   readonly memoryBytes: number
-  /** How late the event loop ran in the last seconds: 99 of 100 times at most this. */
+  /** How late the event loop ran in the last seconds: 99 of 100 times at most this. 0: measuring has just begun. */
   readonly eventLoopDelayMs: number
   /** A write to the log with its sync in the last seconds: 99 of 100 took at most this. 0: there was none. */
   readonly diskWriteMs: number

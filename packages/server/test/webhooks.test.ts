@@ -43,11 +43,14 @@ function watched(t: Test, urls: readonly URL[], findings: Finding[]) {
   const warnings: string[] = []
   const warn = (facts: object): void => void warnings.push(JSON.stringify(facts))
   const logger = { debug: () => {}, info: () => {}, warn, error: () => {}, fatal: () => {} }
-  const overview = { cluster: () => Promise.resolve({ cluster: 'c', findings: [...findings] }) }
+  const members: { id: string; report: object | null }[] = ['first', 'self'].map(id => ({ id, report: {} }))
+  const overview = {
+    cluster: () => Promise.resolve({ cluster: 'c', answeredBy: 'self', members, findings: [...findings] }),
+  }
   const leads = { leaderNode: () => node.self, self: node.self }
   const webhooks = new Webhooks(leads as never, overview as unknown as Overview, urls, logger, TIMING)
   t.teardown(() => webhooks.close())
-  return { warnings, leads }
+  return { warnings, leads, members }
 }
 
 t.test('a webhook hears of a finding once, and when it is over', async t => {
@@ -79,15 +82,58 @@ t.test('a webhook that refuses or hangs is tried again, and keeps no other from 
   t.notOk(warnings.some(line => line.includes('secret')))
 })
 
-t.test('only the leader tells', async t => {
-  const { notices, url } = await webhook(t, (_, response) => response.end())
-  const { leads } = watched(t, [url], [FINDING])
-  leads.leaderNode = () => 0n as never
+async function someLooks(): Promise<void> {
   let looks = 0
   const timer = setInterval(() => looks++, TIMING.lookMs)
   await until(() => looks > 10, 'some looks')
   clearInterval(timer)
-  t.same(notices, [])
+}
+
+t.test('a follower tells nothing; without a leader the first that answers does, to the end', async t => {
+  const { notices, url } = await webhook(t, (_, response) => response.end())
+  const findings = [FINDING]
+  const { leads, members } = watched(t, [url], findings)
+  for (const leader of [7n, 0n]) {
+    leads.leaderNode = () => leader as never
+    await someLooks()
+    t.same(notices, [])
+  }
+  members[0]!.report = null
+  await until(() => notices.length === 1, 'the notice')
+  leads.leaderNode = () => 7n as never
+  findings[0] = { ...FINDING, code: 'for the leader to tell' }
+  await until(() => notices.length === 2, 'the end of it')
+  await someLooks()
+  t.same(
+    notices.map(({ state, sentBy, finding }) => `${state} ${sentBy} ${finding.code}`),
+    ['raised self slowDisk', 'cleared self slowDisk'],
+  )
+})
+
+t.test('findings of one kind about different things are each told', async t => {
+  const { notices, url } = await webhook(t, (_, response) => response.end())
+  watched(
+    t,
+    [url],
+    ['1', '2'].map(subject => ({ ...FINDING, code: 'shardHot', subject })),
+  )
+  await until(() => notices.length === 2, 'both')
+  t.same(
+    notices.map(({ finding }) => finding.subject),
+    ['1', '2'],
+  )
+})
+
+t.test('a user and password in the URL are sent as basic authentication, and never logged', async t => {
+  let authorization: string | undefined
+  const { url } = await webhook(t, (request, response) => {
+    ;({ authorization } = request.headers)
+    response.writeHead(500).end()
+  })
+  const { warnings } = watched(t, [new URL(`http://ann:p%40ss@${url.host}/`)], [FINDING])
+  await until(() => warnings.length > 0, 'the refusal')
+  t.equal(authorization, `Basic ${btoa('ann:p@ss')}`)
+  t.notMatch(warnings.join(), /ann|p%40ss|p@ss/)
 })
 
 t.test('what is no URL is refused without being repeated', async t => {

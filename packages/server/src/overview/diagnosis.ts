@@ -18,7 +18,7 @@ export interface Facts extends Omit<ClusterReport, 'findings'> {
 }
 
 type Told = MemberOverview & { readonly report: MemberReport }
-type About = Pick<Finding, 'code' | 'severity' | 'text' | 'next'>
+type About = Omit<Finding, 'member'>
 
 const SLOW_WRITE_MS = 200
 const LATE_LOOP_MS = 100
@@ -91,8 +91,8 @@ function ownTroubles(report: MemberReport, now: number): About[] {
   ]
 }
 
-const warning = (code: string, text: string, next: string): About[] => [
-  { code, severity: 'warning', text, next },
+const warning = (code: string, text: string, next: string, subject?: string): About[] => [
+  { code, severity: 'warning', text, next, ...(subject === undefined ? {} : { subject }) },
 ]
 
 function slowDisk({ diskWriteMs, slowness }: MemberReport): About[] {
@@ -223,6 +223,7 @@ const brokenLinks = (told: readonly Told[]): Finding[] =>
           'linkBroken',
           `It does not reach ${nameOf(other)}, which answers others.`,
           `Check the network and firewalls from it to ${other.peerUrls.join(', ')}`,
+          nameOf(other),
         ),
       )
     }),
@@ -272,6 +273,7 @@ function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
         'shardHot',
         `Shard ${shard} has far more requests than the others.`,
         'Split it: kvorum shard plan names the key, kvorum shard split does it',
+        String(shard),
       ),
     ),
   ]
@@ -291,6 +293,7 @@ function fullQuotas(members: readonly MemberOverview[]): About[] {
         'keyQuotaLow',
         `The quota ${use.quota} has used ${Math.round(100 * shareOf(use))} % of its ${use.unit}. When it is full, writes to it are refused.`,
         'Delete keys there, or raise it in --quotas on all members',
+        `${use.quota} ${use.unit}`,
       ),
     )
 }

@@ -1,4 +1,5 @@
-import type { Finding, KvNode } from '@kvorum/model'
+import { unescape } from 'node:querystring'
+import type { ClusterReport, Finding, KvNode } from '@kvorum/model'
 import type { Logger } from '../logging.js'
 import type { Overview } from './overview.js'
 
@@ -7,6 +8,8 @@ export interface Notice {
   readonly text: string
   readonly state: 'raised' | 'cleared'
   readonly cluster: string
+  /** Id of the member that sees it this way. */
+  readonly sentBy: string
   readonly time: string
   readonly finding: Finding
 }
@@ -26,8 +29,9 @@ const TRIES = 5
 const RETRY_LOOKS = 6
 
 /**
- * Tells other programs what the doctor finds. Only the leader of the meta group does: a new one tells again what is still wrong,
- * because the one before may not have come to it.
+ * Tells other programs what the doctor finds. The leader of the meta group does: a new one tells again what is still wrong,
+ * because the one before may not have come to it. Without a leader it is the first of the members that reach each other.
+ * Whoever has raised a finding also tells when it is over.
  */
 export class Webhooks {
   readonly #node: KvNode
@@ -36,7 +40,7 @@ export class Webhooks {
   readonly #timing: WebhookTiming
   readonly #targets: readonly Target[]
   readonly #timer: NodeJS.Timeout
-  /** By code and member: in how many looks in a row it was there, or not. */
+  /** By code, member and subject: in how many looks in a row it was there, or not. */
   #seen = new Map<string, { finding: Finding; isRaised: boolean; looks: number }>()
 
   constructor(
@@ -60,18 +64,25 @@ export class Webhooks {
   }
 
   async #look(): Promise<void> {
-    if (this.#node.leaderNode() !== this.#node.self) {
-      this.#seen.clear()
-      return
-    }
     try {
-      const { cluster, findings } = await this.#overview.cluster()
-      const changes = this.#changes(new Map(findings.map(finding => [keyOf(finding), finding])))
-      for (const { finding, isRaised } of changes) this.#tell(cluster, finding, isRaised)
+      await this.#tellChanges()
     } catch (error) {
       this.#logger.warn({ problem: String(error) }, 'The cluster could not be checked for webhooks')
     }
     for (const target of this.#targets) target.retry()
+  }
+
+  async #tellChanges(): Promise<void> {
+    const leader = this.#node.leaderNode()
+    const leads = leader === this.#node.self
+    if (!leads && leader !== 0n && this.#seen.size === 0) return
+    const report = await this.#overview.cluster()
+    const mayRaise = leads || (leader === 0n && isFirstToAnswer(report))
+    const findings = report.findings.filter(
+      each => mayRaise || this.#seen.get(keyOf(each))?.isRaised === true,
+    )
+    const changes = this.#changes(new Map(findings.map(finding => [keyOf(finding), finding])))
+    for (const { finding, isRaised } of changes) this.#tell(report, finding, isRaised)
   }
 
   #changes(found: ReadonlyMap<string, Finding>): { finding: Finding; isRaised: boolean }[] {
@@ -92,13 +103,14 @@ export class Webhooks {
     return changes
   }
 
-  #tell(cluster: string, finding: Finding, isRaised: boolean): void {
+  #tell({ cluster, answeredBy }: ClusterReport, finding: Finding, isRaised: boolean): void {
     const { member, text, next } = finding
     const about = member === '' ? '' : `${member}: `
     const notice: Notice = {
       text: isRaised ? `kvorum: ${about}${text} ${next}` : `kvorum: over: ${about}${text}`,
       state: isRaised ? 'raised' : 'cleared',
       cluster,
+      sentBy: answeredBy,
       time: new Date().toISOString(),
       finding,
     }
@@ -106,7 +118,19 @@ export class Webhooks {
   }
 }
 
-const keyOf = ({ code, member }: Finding): string => `${code} ${member}`
+const keyOf = ({ code, member, subject }: Finding): string => JSON.stringify([code, member, subject])
+
+const isFirstToAnswer = ({ members, answeredBy }: ClusterReport): boolean =>
+  members.find(({ report }) => report !== null)?.id === answeredBy
+
+/** `fetch` refuses a URL with a user and password, and repeats them in its error. */
+function withoutCredentials(given: URL): { url: URL; headers: Record<string, string> } {
+  const url = new URL(given)
+  const credentials = Buffer.from(unescape(`${url.username}:${url.password}`))
+  url.username = url.password = ''
+  const basic = credentials.length > 1 ? { authorization: `Basic ${credentials.toString('base64')}` } : {}
+  return { url, headers: { 'content-type': 'application/json', ...basic } }
+}
 
 /** One URL: one request at a time, in their order. */
 class Target {
@@ -172,9 +196,10 @@ class Target {
     const late = setTimeout(end, this.#answerMs)
     this.#closed.signal.addEventListener('abort', end, { once: true })
     try {
-      const response = await fetch(this.#url, {
+      const { url, headers } = withoutCredentials(this.#url)
+      const response = await fetch(url, {
         method: 'POST',
-        headers: { 'content-type': 'application/json' },
+        headers,
         body,
         redirect: 'error',
         signal: over.signal,

@@ -23,6 +23,7 @@ export function oneZoneShards({ members, shards }: Pick<ClusterReport, 'members'
   return [...found.values()].map(({ zone, canMove, ids }) => ({
     code: 'shardInOneZone',
     severity: 'warning',
+    subject: zone,
     text: `Without zone ${zone}, ${shardsText(ids)} cannot be written: too many of the replicas are there.`,
     next: canMove
       ? 'A replica moves by itself (kvorum shard plan), unless members elsewhere are away, full or drained: kvorum node list'
