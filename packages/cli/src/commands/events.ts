@@ -15,7 +15,7 @@ const LOOK_MS = 1_000
 const FOLLOW_LIMIT = 200
 
 const FLAGS = {
-  limit: count('number', 'The newest so many of each member.', LIMIT),
+  limit: count('number', 'The newest so many of each member, up to 500.', LIMIT),
   follow: toggle('Go on printing new ones until you stop the command.'),
 } as const
 

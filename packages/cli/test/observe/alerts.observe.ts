@@ -4,7 +4,6 @@ import t from 'tap'
 import { connect } from '@kvorum/client'
 import { startCutCluster } from '../links/cutCluster.js'
 import { Cluster } from '../process/cluster.js'
-import type { ServerProcess } from '../process/serverProcess.js'
 import { slowDisk } from '../process/slowDisk.js'
 import { holds } from '../process/until.js'
 import { load } from './load.js'
@@ -42,11 +41,15 @@ t.test('every panel of the dashboard shows something, and each trouble has its a
     }
   t.strictSame(await prometheus.alerts(), [], 'a healthy cluster has no alerts')
 
-  const leader = await cluster.leader()
-  const [slow, behind] = cluster.others(leader) as [ServerProcess, ServerProcess]
+  const slow = await cluster.leader()
   const mendDisk = slowDisk(t, slow, 400)
   await prometheus.fires('KvorumSlowDisk', slow)
   t.pass('a slow disk')
+  await slow.logged(/This member is slow/)
+  await prometheus.fires('KvorumMemberSlow', slow)
+  const leader = await cluster.leader()
+  t.not(leader, slow, 'the member with the slow disk has handed over')
+  const behind = cluster.others(leader).find(node => node !== slow)!
   await mendDisk()
 
   for (const other of cluster.others(behind)) {

@@ -7,6 +7,18 @@ import { holds, until } from './until.js'
 
 t.setTimeout(120_000)
 
+t.test('the first question of a doctor finds a process that keeps stalling', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1 })
+  const node = cluster.nodes[0]!
+  const stalls = setInterval(() => {
+    node.pause()
+    setTimeout(() => node.resume(), 200)
+  }, 500)
+  const found = await kvorum(['doctor'], { env: { KVORUM_ENDPOINTS: cluster.endpoints[0]! } })
+  clearInterval(stalls)
+  t.match(found, { status: 1, stdout: /Its process runs up to \d+ ms late/ })
+})
+
 t.test('every member tells what all of them say of themselves, and who is gone', async t => {
   const cluster = await Cluster.start(t)
   const leader = await cluster.leader()
