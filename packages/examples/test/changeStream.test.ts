@@ -59,3 +59,24 @@ t.test('what is not done comes again, however long the stream was quiet', async 
     }
   })
 })
+
+t.test('a stream of deletes gets nothing else, and does not skip those that were compacted', async t => {
+  await simulate({ seed: 8 }, async ({ db }) => {
+    const stream = db.changeStream('streams/a', { prefix: 'a/' }, { only: 'delete' })
+    const read = async (): Promise<string[]> => {
+      for await (const batch of stream) {
+        await batch.done()
+        return batch.events.map(({ kind, entry }) => `${kind} ${entry.name}`)
+      }
+      return []
+    }
+    const first = read()
+    while ((await stream.position()) === null);
+    for (const key of ['a/1', 'a/2']) await db.put(key, 'x')
+    await db.delete('a/1')
+    t.same(await first, ['delete a/1'])
+    await db.delete('a/2')
+    await db.compact((await db.put('other', 'x')).revision)
+    await t.rejects(read(), { code: 'ERR_KV_COMPACTED' })
+  })
+})

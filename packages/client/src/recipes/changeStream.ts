@@ -12,7 +12,10 @@ import { again, folderOf } from './place.js'
 export interface ChangeStreamOptions {
   /** Where a new stream begins: with all keys that are there, or with the next change. Default: `keys`. */
   readonly begin?: 'keys' | 'now'
-  /** Only puts, or only deletes; the server leaves out the others. */
+  /**
+   * Only puts, or only deletes; the server leaves out the others. A stream of deletes rejects with ERR_KV_COMPACTED if its history is
+   * gone, until it is moved.
+   */
   readonly only?: 'put' | 'delete'
   /** Seconds after which another process can take over if this one is gone. Default: 10. */
   readonly ttl?: number
@@ -73,7 +76,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     const signal = own === undefined ? lock.signal : AbortSignal.any([own, lock.signal])
     try {
       let done = await this.position()
-      if (done === null && this.#options.begin === 'now') {
+      if (done === null && (this.#options.begin === 'now' || this.#options.only === 'delete')) {
         done = (await this.#db.range(this.#position, { signal })).revision
         // From here on nothing is left out, even if this process ends before the first change.
         await this.#save(lock, done)
@@ -81,11 +84,13 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
       const reading: Reading = { lock, signal, handedOut: 0, done: 0 }
       for (;;) {
         try {
-          if (done === null) done = yield* this.#existing(reading)
+          done ??= yield* this.#existing(reading)
           yield* this.#changes(reading, done + 1)
           return
         } catch (error) {
           if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error
+          // The keys that are left do not make up for the deletes that are gone.
+          if (this.#options.only === 'delete') throw error
           done = null
         }
       }
@@ -98,7 +103,6 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   async *#existing(reading: Reading): AsyncGenerator<ChangeBatch, number, undefined> {
     const { signal } = reading
     const { revision } = await this.#db.range(this.#position, { signal })
-    if (this.#options.only === 'delete') return revision
     let events: WatchEvent[] = []
     for await (const entry of this.#db.entries(this.#keys, { revision, signal })) {
       if (this.#isOwn(entry)) continue
