@@ -108,6 +108,14 @@ t.test('A member: encrypted while it has data, opened again, with another key, b
   node = await start(encrypted)
   t.equal(await countKeys(node), 52, 'the old key is not needed, and a copy has the data keys')
   await node.stop()
+  const keys = join(dataDir, 'store-0', 'encryption-keys.json')
+  writeFileSync(
+    keys,
+    readFileSync(keys, 'utf8').replace(/(?<="secret": ")./, sign => (sign === 'A' ? 'B' : 'A')),
+  )
+  node = await start(encrypted)
+  t.equal(await countKeys(node), 52, 'the copy also makes up for a single changed character')
+  await node.stop()
   t.same(readable(dataDir), [])
 })
 

@@ -6,7 +6,7 @@ import type { Logger } from '../logging.js'
 import { StartError } from '../wiring.js'
 import { readKeyFile } from './keyFile.js'
 import { ENCRYPTED_LEVEL } from './encryptLog.js'
-import { nameOf, readWrapped, unwrap, wrap, writeWrapped } from './wrappedKeys.js'
+import { nameOf, readDataKeys, wrap, writeWrapped } from './wrappedKeys.js'
 
 const LOOK_MS = 2_000
 
@@ -46,11 +46,10 @@ export class DataKeys {
     const seen = signatureOf(file)
     const masters = await readKeyFile(file)
     if (!masters.ok) throw new StartError(masters.reason)
-    const wrapped = await readWrapped(store).catch((error: Error) => {
+    const keys = await readDataKeys(store, masters.value).catch((error: Error) => {
       throw new StartError(`${error.message}: put back one of them, or replace this member.`)
     })
-    const keys = wrapped.map(each => unwrap(each, masters.value))
-    if (!keys.every(key => key !== null))
+    if (keys === null)
       throw new StartError(
         `--encryption-key-file ${file} does not have the key that this data directory was encrypted with. Add it as another line.`,
       )
@@ -142,8 +141,12 @@ const save = (store: string, keys: readonly DataKey[], master: Uint8Array): Prom
     keys.map(key => wrap(key, master)),
   )
 
-/** Changes whenever the file does. */
+/** Changes whenever the file does. What is wrong with a file is told when it is read. */
 function signatureOf(file: string): string {
-  const found = statSync(file, { throwIfNoEntry: false, bigint: true })
-  return found === undefined ? '' : `${found.ino}:${found.size}:${found.mtimeNs}`
+  try {
+    const { ino, size, mtimeNs } = statSync(file, { bigint: true })
+    return `${ino}:${size}:${mtimeNs}`
+  } catch {
+    return ''
+  }
 }

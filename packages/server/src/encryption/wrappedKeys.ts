@@ -19,15 +19,23 @@ export const KEYS_FILE = 'encryption-keys.json'
 const NAMES = [KEYS_FILE, 'encryption-keys-copy.json'] as const
 const FORMAT = 1
 
-/** None: nothing was encrypted here. Throws where there are files and none can be read. */
-export async function readWrapped(store: string): Promise<readonly WrappedKey[]> {
+/**
+ * From the first file whose keys all open. None: nothing was encrypted here. Null: `masters` do not open them. Throws where there
+ * are files and none can be read.
+ */
+export async function readDataKeys(
+  store: string,
+  masters: readonly Uint8Array[],
+): Promise<readonly DataKey[] | null> {
   const found = await Promise.all(NAMES.map(name => textOf(join(store, name))))
   if (found.every(text => text === null)) return []
-  for (const text of found) {
-    const keys = text === null ? null : parse(text)
-    if (keys !== null) return keys
+  const copies = found.map(text => (text === null ? null : parse(text))).filter(copy => copy !== null)
+  if (copies.length === 0) throw new Error(`${join(store, NAMES[0])} and its copy are damaged`)
+  for (const copy of copies) {
+    const keys = copy.map(each => unwrap(each, masters))
+    if (keys.every(key => key !== null)) return keys
   }
-  throw new Error(`${join(store, NAMES[0])} and its copy are damaged`)
+  return null
 }
 
 const textOf = (path: string): Promise<string | null> =>
