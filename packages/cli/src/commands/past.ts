@@ -5,7 +5,7 @@ import { quote } from '../format/quote.js'
 import { ESCAPED_FLAG, givenBytes, keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
 import { pairLine } from '../lines/pairLine.js'
 import { accepted, rejected } from '../parsed.js'
-import { differences, type Difference } from '../past/differences.js'
+import { differences, sameValue, sameValueAndLease, type Difference } from '../past/differences.js'
 import { moment, revisionOf, type Moment } from '../past/moment.js'
 import { Reverter } from '../past/revert.js'
 import { versionsOf, type Version } from '../past/versions.js'
@@ -79,7 +79,7 @@ const diff = defineClientCommand<typeof DIFF_FLAGS, Compared>({
         await revisionOf(connection, from, range.key),
         await revisionOf(connection, to, range.key),
       ]
-      for await (const difference of differences(connection, range, older, newer))
+      for await (const difference of differences(connection, range, older, newer, sameValue))
         io.write(linesOf(difference))
     }),
 })
@@ -120,7 +120,7 @@ const revert = defineClientCommand<typeof REVERT_FLAGS, Reverted>({
     withConnection(io, globals, async connection => {
       const to = await revisionOf(connection, when, range.key)
       const reverter = new Reverter(connection)
-      for await (const difference of differences(connection, range, to, 0)) {
+      for await (const difference of differences(connection, range, to, 0, sameValueAndLease)) {
         if (isTrial) io.write(linesOf({ ...difference, before: difference.after, after: difference.before }))
         else await reverter.take(difference)
       }

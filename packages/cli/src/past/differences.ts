@@ -30,12 +30,20 @@ export interface Difference {
   readonly after: pb.KeyValue | null
 }
 
-/** In the order of the keys. A key that was written again with the same value is no difference. */
+type IsSame = (before: pb.KeyValue, after: pb.KeyValue) => boolean
+
+export const sameValue: IsSame = (before, after) => compareBytes(before.value, after.value) === 0
+
+export const sameValueAndLease: IsSame = (before, after) =>
+  sameValue(before, after) && before.lease === after.lease
+
+/** In the order of the keys. A key that was written again and `isSame` is no difference. */
 export async function* differences(
   connection: Connection,
   range: RequestedRange,
   from: number,
   to: number,
+  isSame: IsSame,
 ): AsyncGenerator<Difference, void, undefined> {
   const [older, newer] = [keysOf(connection, range, from), keysOf(connection, range, to)]
   let [before, after] = [await next(older), await next(newer)]
@@ -43,7 +51,7 @@ export async function* differences(
     const order = before === null ? 1 : after === null ? -1 : compareBytes(before.key, after.key)
     const { key } = (order <= 0 ? before : after)!
     const found = { key, before: order <= 0 ? before : null, after: order >= 0 ? after : null }
-    if (order !== 0 || compareBytes(before!.value, after!.value) !== 0) yield found
+    if (order !== 0 || !isSame(before!, after!)) yield found
     if (order <= 0) before = await next(older)
     if (order >= 0) after = await next(newer)
   }

@@ -83,4 +83,10 @@ t.test('The past of keys: their versions, what changed, and the way back', async
   )
   const { kvs } = await client.call('etcdserverpb.KV/Range', { key: Buffer.from('leased/1') })
   t.equal(kvs[0]!.lease, 1n, 'a lease that is alive is kept')
+
+  const lasting = await revisionOf('put', 'lasting', 'same')
+  await put(client, 'lasting', 'same', 1n)
+  await run('revert', 'lasting', `--to=${lasting}`)
+  const reverted = await client.call('etcdserverpb.KV/Range', { key: Buffer.from('lasting') })
+  t.equal(reverted.kvs[0]!.lease, 0n, 'a lease is taken back, although the value is the same')
 })
