@@ -181,7 +181,7 @@ async function startNode(
   // Not before: a directory that is refused is left as it is.
   await events.keepIn(config.dataDir)
   const times = new RevisionTimes()
-  await times.keepIn(config.dataDir, node)
+  await times.keepIn(config.dataDir)
   const edge = createEdge(
     node,
     edgeLimits(config),
@@ -194,7 +194,7 @@ async function startNode(
     tracing,
     { disk: diskTimes, questions, events, times },
   )
-  edge.clusterTimes.start()
+  edge.clusterTimes.start(node)
   return { edge, diskTimes, registry }
 }
 

@@ -1,5 +1,8 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Member } from '@kvorum/model'
 import t from 'tap'
+import { ClusterClock } from '#src/past/clusterClock.js'
 import { answerOfTimes, ClusterTimes } from '#src/past/clusterTimes.js'
 import { RevisionTimes } from '#src/past/revisionTimes.js'
 
@@ -39,4 +42,36 @@ t.test('The times of all members together are bounded, and keep both ends', asyn
   const times = await clusterOf(from(1), [from(2), from(3)]).between(1, Infinity)
   t.ok(times.length <= 100_000)
   t.strictSame([times[0]?.revision, times.at(-1)?.revision], [1, 270_000])
+})
+
+t.test('A member goes by the clocks of the others while its own is wrong', async t => {
+  const [right, hour] = [1_800_000_000_000, 3_600_000]
+  let clocks: (number | null)[] = []
+  const askEach = async (): Promise<never> => clocks.map(value => ({ value })) as never
+  const clock = new ClusterClock({ askEach }, () => clocks[0]!)
+  const nowWith = (...all: (number | null)[]): Promise<number> => {
+    clocks = all
+    return clock.now()
+  }
+  t.equal(await nowWith(right, right + 300, right + 400), right, 'a small difference is none')
+  t.equal(await nowWith(right - hour, right, right), right, 'its clock is set back')
+  t.equal(await nowWith(right + hour, right, right), right, 'and ahead')
+  t.equal(await nowWith(right, right - hour, right), right, 'that of another is wrong')
+  t.equal(await nowWith(right - hour, right, null), right, 'of two the later one counts')
+})
+
+t.test('A damaged line of the file is skipped', async t => {
+  const directory = t.testdir()
+  const written = new RevisionTimes()
+  await written.keepIn(directory)
+  for (const revision of [1, 2, 3]) written.note(revision, revision * 1000)
+  await written.close()
+  const file = join(directory, 'revision-times')
+  writeFileSync(file, readFileSync(file, 'utf8').replace('2 2000', '2 1000'))
+  const read = new RevisionTimes()
+  await read.keepIn(directory)
+  t.strictSame(
+    read.between(1, 3).map(({ revision }) => revision),
+    [1, 3],
+  )
 })

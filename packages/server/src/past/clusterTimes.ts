@@ -1,5 +1,6 @@
-import type { Member, Revision } from '@kvorum/model'
+import type { KvNode, Member, Revision } from '@kvorum/model'
 import type { Overview } from '../overview/overview.js'
+import { CLOCK_QUESTION, ClusterClock } from './clusterClock.js'
 import { bounded, inOrder, type RevisionTime, type RevisionTimes } from './revisionTimes.js'
 
 export interface FoundTime {
@@ -30,8 +31,9 @@ export class ClusterTimes {
     this.#own = own
   }
 
-  /** Soon asks for what was noticed while this member was away, so that it does not go with the others. */
-  start(): void {
+  /** Notes revisions from now on. Soon asks for what was noticed while this member was away, so that it does not go with the others. */
+  start(node: Pick<KvNode, 'status'>): void {
+    this.#own.follow(node, new ClusterClock(this.#overview))
     this.#learnIn(FIRST_MS, TRIES, this.#own.newest()?.revision ?? 0)
   }
 
@@ -89,6 +91,7 @@ export class ClusterTimes {
 
 /** What this member answers others; undefined: the question is about something else. */
 export function answerOfTimes(times: RevisionTimes, question: string): string | undefined {
+  if (question === CLOCK_QUESTION) return JSON.stringify(Date.now())
   const [, about, number] = /^revision-(at|times) (\d{1,16})$/.exec(question) ?? []
   if (about === undefined) return undefined
   const answer: FoundTime | readonly RevisionTime[] =

@@ -1,5 +1,6 @@
 import { appendFile, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import type { KvNode, Revision } from '@kvorum/model'
 
 /** The newest revision that this member knew at a time, in milliseconds since 1970. */
@@ -25,15 +26,24 @@ export class RevisionTimes {
   #writing: Promise<void> = Promise.resolve()
 
   /** Reads what earlier starts have left in the data directory, and goes on behind it. */
-  async keepIn(dataDir: string, node: Pick<KvNode, 'status'>): Promise<void> {
+  async keepIn(dataDir: string): Promise<void> {
     this.#path = join(dataDir, FILE)
     this.#times = inOrder(parseTimes(await readFile(this.#path, 'utf8').catch(() => '')))
-    this.#timer = setInterval(() => this.note(node.status().header.revision, Date.now()), LOOK_MS)
-    this.#timer.unref()
+  }
+
+  follow(node: Pick<KvNode, 'status'>, clock: { now(): Promise<number> }): void {
+    const look = async (): Promise<void> => {
+      const { revision } = node.status().header
+      if (revision <= (this.newest()?.revision ?? 0)) return
+      const time = await clock.now()
+      if (this.#timer !== undefined) this.note(revision, time)
+    }
+    this.#timer = setInterval(() => void look(), LOOK_MS).unref()
   }
 
   async close(): Promise<void> {
     clearInterval(this.#timer)
+    this.#timer = undefined
     await this.#writing
   }
 
@@ -95,14 +105,15 @@ export class RevisionTimes {
   }
 }
 
-const lineOf = ({ revision, time }: RevisionTime): string => `${revision} ${time}\n`
+const lineOf = ({ revision, time }: RevisionTime): string =>
+  `${revision} ${time} ${crc32(`${revision} ${time}`)}\n`
 
-/** Without lines that were cut short. */
+/** Without lines that are damaged or were cut short. */
 function parseTimes(text: string): RevisionTime[] {
-  return [...text.matchAll(/^(\d{1,16}) (\d{13,14})\n/gm)].map(([, revision, time]) => ({
-    revision: Number(revision),
-    time: Number(time),
-  }))
+  return [...text.matchAll(/^(\d+) (\d+) \d+\n/gm)].flatMap(([line, revision, time]) => {
+    const found = { revision: Number(revision), time: Number(time) }
+    return lineOf(found) === line ? [found] : []
+  })
 }
 
 /** Of one revision the earliest time. */
