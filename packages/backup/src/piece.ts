@@ -27,6 +27,8 @@ export interface Piece {
   /** Of all but its own place at the end of the file, before it was encrypted or spread. */
   readonly sha256: string
   readonly encrypted: boolean
+  /** Of the cluster's history at `revision`; '': not known. */
+  readonly fingerprint: string
   readonly times: readonly RevisionTime[]
 }
 

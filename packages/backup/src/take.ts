@@ -13,6 +13,8 @@ export interface Incoming extends Pick<Piece, 'cluster' | 'since' | 'revision' |
   readonly file: string
   /** It has everything, and not only changes. */
   readonly whole: boolean
+  /** Of the cluster's history at `since` and at `revision`; '': not known. */
+  readonly fingerprints: { readonly since: string; readonly revision: string }
   readonly times: readonly RevisionTime[]
   readonly blobs: AsyncIterable<Uint8Array>
   /** Nothing more is read, whether all of it was or not. */
@@ -33,6 +35,8 @@ export interface Disguise {
   writer(file: Pick<NewFile, 'write'>): { write(bytes: Uint8Array): Promise<void>; end(): Promise<void> }
   /** Throws where it cannot be read. */
   reader(name: string, file: ReadableFile): Promise<ReadableFile>
+  /** What a note, which anybody can read, has in place of a fingerprint: one for each key, the one to write first. */
+  seals(fingerprint: string): readonly string[]
 }
 
 export interface Taking {
@@ -87,6 +91,7 @@ async function addPiece(taking: Taking): Promise<Piece> {
   const takenAt = isResumed ? left.takenAt : askedAt
   try {
     checkFits(place, last, incoming)
+    checkHistory(taking, last, incoming)
     if (left !== null && !isResumed) await (await place.create(left.name, false)).leave(false)
     await write(taking, { name, file: incoming.file, since, takenAt }, incoming, isResumed)
   } finally {
@@ -103,6 +108,7 @@ async function addPiece(taking: Taking): Promise<Piece> {
     bytes,
     sha256,
     encrypted,
+    fingerprint: notedAs(taking, incoming.fingerprints.revision)[0] ?? '',
     times,
   }
   await place.writeNote(noteNameOf(piece), encodePiece(piece))
@@ -128,6 +134,18 @@ function checkFits(place: Place, last: Piece | undefined, { cluster, revision }:
       `This member is at revision ${revision}, behind the backup, which ends at ${last.revision}. Use another member, or another directory if the cluster was restored.`,
     )
 }
+
+/** A cluster that was recreated or restored with the same flags has the same id, and reaches the same revisions again. */
+function checkHistory(taking: Taking, last: Piece | undefined, { whole, fingerprints }: Incoming): void {
+  const found = notedAs(taking, fingerprints.since)
+  if (whole || !last?.fingerprint || found.length === 0 || found.includes(last.fingerprint)) return
+  throw new BackupError(
+    `Revision ${last.revision} of this cluster is not the one in ${fileNameOf(last)}: the cluster was restored or recreated since. Use another directory than ${taking.place.name}.`,
+  )
+}
+
+const notedAs = ({ disguise }: Taking, fingerprint: string): readonly string[] =>
+  fingerprint === '' ? [] : (disguise?.seals(fingerprint) ?? [fingerprint])
 
 type Left = Begun & Pick<Unfinished, 'name' | 'takenAt'>
 

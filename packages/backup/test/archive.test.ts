@@ -25,6 +25,7 @@ class FakeCluster {
   revision = 10
   compacted = 0
   cluster = 'c1'
+  history = 'first'
   content = withHash(randomBytes(100_000))
   /** The connection is lost behind so many bytes. */
   lostAt = Infinity
@@ -38,6 +39,10 @@ class FakeCluster {
     return {
       ...{ cluster, file: 'f1', revision, bytes: content.length, whole: since === 0 },
       since: since === 0 ? this.compacted : since,
+      fingerprints: {
+        since: since > this.compacted ? `${this.history} ${since}` : '',
+        revision: `${this.history} ${revision}`,
+      },
       times: [{ revision, time: revision * 1000 }],
       blobs: (async function* () {
         for (let at = from; at < content.length; at += 1000) {
@@ -194,11 +199,22 @@ t.test('an encrypted backup is never continued in the clear', async t => {
   const disguise: Disguise = {
     writer: file => ({ write: bytes => file.write(bytes), end: async () => undefined }),
     reader: async (_, file) => file,
+    seals: fingerprint => [`sealed ${fingerprint}`],
   }
   await take()
-  t.match(await take({ disguise }), { kind: 'full', encrypted: true })
+  t.match(await take({ disguise }), { kind: 'full', encrypted: true, fingerprint: 'sealed first 10' })
+  t.match(await take({ disguise }), { kind: 'changes' })
   await t.rejects(take(), /is encrypted/)
   await t.rejects(take({ full: true }), /is encrypted/)
+})
+
+t.test('changes of a recreated cluster are not added, although it has passed the revision', async t => {
+  const { place, cluster, take } = rig(t)
+  await take()
+  cluster.revision = 20
+  cluster.history = 'second'
+  await t.rejects(take(), /Revision 10 of this cluster is not the one in 000001-full.db/)
+  t.equal((await piecesIn(place)).length, 1)
 })
 
 t.test('files of another cluster or a newer version are refused by name', async t => {

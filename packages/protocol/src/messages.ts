@@ -860,6 +860,8 @@ export interface FetchResponse {
   readonly whole: boolean
   readonly offset: number
   readonly blob: Uint8Array
+  readonly since_fingerprint: string
+  readonly revision_fingerprint: string
 }
 
 export interface PipeRequest {

@@ -70,6 +70,7 @@ function incomingOf(io: Io, globals: GlobalValues, endpoint: string, first: Stre
   const line = { stream: first }
   return {
     ...{ since, revision, whole, times, bytes },
+    fingerprints: { since: first.head.since_fingerprint, revision: first.head.revision_fingerprint },
     cluster: (header?.cluster_id ?? 0n).toString(16),
     file: nameOf(endpoint, file),
     blobs: blobsOf(line, io, asked => openStream(io, globals, endpoint, asked)),

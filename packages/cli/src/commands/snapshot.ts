@@ -24,7 +24,8 @@ const save = defineClientCommand<typeof KEY_FLAG, { file: string; keyFile: strin
   usage: '<file> [flags]',
   summary: "Saves a backup in etcd's format, and verifies it.",
   details:
-    'The file appears under its name when it is complete. An encrypted one can only be read by kvorum, with the same key.',
+    'The file appears under its name when it is complete, and replaces one of that name, as with etcdctl. An encrypted one\n' +
+    'can only be read by kvorum, with the same key.',
   flags: KEY_FLAG,
   rest: { least: 1, most: 1 },
   prepare: ({ rest, flags }) => accepted({ file: rest[0]!, keyFile: flags['encryption-key-file'] }),

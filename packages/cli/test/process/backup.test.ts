@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect, op, type KvorumClient } from '@kvorum/client'
 import t, { type Test } from 'tap'
 import { Cluster } from './cluster.js'
+import { damage } from './damaging.js'
 import { kvorum, succeeds, temporaryDirectory } from './realEtcd.js'
 import { restoreSettings } from './restoreSettings.js'
 import { holds } from './until.js'
@@ -117,6 +118,53 @@ t.test('A backup under load, over several shards, goes back to any moment', asyn
   const broken = await kvorum('backup', 'verify', backup, key)
   t.equal(broken.status, 1)
   t.match(broken.stderr, /Number 2 of the backup is missing/)
+
+  const [alone, ...others] = cluster.nodes
+  for (const node of others) await node.stop('SIGKILL')
+  const stale = await kvorum('backup', join(directory, 'stale'), `--endpoints=${alone!.plan.clientUrl}`)
+  t.match(stale, { status: 1, stdout: /^$/ }, 'a member without a majority makes no backup')
+})
+
+t.test('Six directories: shares are rebuilt, old files removed, and another history is refused', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1 })
+  const node = cluster.nodes[0]!
+  const directory = temporaryDirectory(t)
+  const paths = ['1', '2', '3', '4', '5', '6'].map(name => join(directory, name))
+  const endpoints = `--endpoints=${node.plan.clientUrl}`
+  const take = (...argv: string[]): ReturnType<typeof kvorum> =>
+    kvorum('backup', ...paths, '--data=4', '--parity=2', endpoints, ...argv)
+  await kvorum('put', 'app', 'one', endpoints)
+  t.match(await take(), { status: 0, stdout: /^000001-full.db/ })
+  t.match(await take('--full'), { status: 0, stdout: /^000002-full.db/ })
+  await kvorum('put', 'app', 'two', endpoints)
+  t.match(await take('--keep=1s'), {
+    status: 0,
+    stdout: /^000003-changes.db.*\nRemoved one file, up to 000001/,
+  })
+
+  rmSync(paths[0]!, { recursive: true })
+  mkdirSync(paths[0]!)
+  const share = join(
+    paths[1]!,
+    readdirSync(paths[1]!).find(name => name.startsWith('000002-full'))!,
+  )
+  damage(share, 100, 101, 1)
+  t.match(await kvorum('backup', 'verify', ...paths), { status: 1, stderr: share })
+  t.match(await kvorum('backup', 'verify', ...paths, '--repair'), { status: 0, stderr: /rebuilt/ })
+  t.strictSame(await restored(t, ...paths.slice(0, 4), '--keep-revisions'), {
+    texts: ['app two'],
+    revision: 3,
+  })
+
+  await node.stop('SIGTERM')
+  rmSync(node.plan.dataDir, { recursive: true })
+  node.start()
+  await node.healthy()
+  for (const value of ['a', 'b', 'c']) await kvorum('put', 'app', value, endpoints)
+  t.match(await take(), {
+    status: 1,
+    stderr: /Revision 3 of this cluster is not the one in 000003-changes.db/,
+  })
 })
 
 t.test('A member backs up by itself, over directories of which one may be lost', async t => {

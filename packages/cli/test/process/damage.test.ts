@@ -14,13 +14,14 @@ t.setTimeout(600_000)
 
 const KEYS = 400
 
-const keysAt = async (node: ServerProcess): Promise<number> => {
+/** Null: the member refuses, or does not answer. */
+const keysAt = async (node: ServerProcess): Promise<number | null> => {
   const client = new KvorumClient({ endpoints: node.plan.clientUrl, timeoutMs: 20_000 })
   try {
     const { entries } = await client.range({ all: true }, { serializable: true })
     return entries.filter(({ value }) => value.length === 300).length
   } catch {
-    return 0
+    return null
   } finally {
     await client.close()
   }
@@ -64,7 +65,7 @@ t.test('a member whose files were damaged is whole again', async t => {
   for (const file of tables) damage(file, 10_000, -10_000, 97)
   const read = keysAt(node)
   await node.logged(/this server stops and starts again/, from)
-  await read
+  t.ok([KEYS, null].includes(await read), 'a read of damaged files gets all keys, or an error')
   await whole(from)
 
   await node.stop('SIGTERM')

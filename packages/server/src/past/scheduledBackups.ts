@@ -96,16 +96,17 @@ export class ScheduledBackups {
 
   readonly #fetch: Fetch = async since => {
     const edge = this.#edge
-    await beUpToDate(edge, this.#gone.signal)
+    const upToDate = await beUpToDate(edge, this.#gone.signal)
+    if (!upToDate.ok) throw new Error(`this member may lack the newest writes (${upToDate.error.code})`)
     const begun = await edge.transfers.begin(since, this.#gone.signal)
     if (!begun.ok) {
       if (begun.error.code === 'compacted') return 'compacted'
       throw new Error(`the data cannot be read (${begun.error.detail ?? begun.error.code})`)
     }
     const { id, file } = begun.value
-    const { oldest, revision, whole, wholeBytes: bytes } = file
+    const { oldest, revision, whole, fingerprints, wholeBytes: bytes } = file
     return {
-      ...{ file: id, since: oldest, revision, whole, bytes },
+      ...{ file: id, since: oldest, revision, whole, fingerprints, bytes },
       cluster: edge.node.cluster.toString(16),
       times: await edge.clusterTimes.between(oldest, revision),
       blobs: contentOf(file),

@@ -38,7 +38,8 @@ async function fetching(
   signal: AbortSignal,
 ): Promise<void> {
   const resumed = file === '' ? null : edge.transfers.resume(file)
-  if (resumed === null) await beUpToDate(edge, signal)
+  const upToDate = resumed === null ? await beUpToDate(edge, signal) : ok(null)
+  if (!upToDate.ok) return out.end(upToDate.error)
   const begun = resumed === null ? await edge.transfers.begin(since, signal) : ok(resumed)
   if (!begun.ok) return out.end(begun.error)
   const transfer = begun.value
@@ -65,7 +66,7 @@ async function sendFrom(
   signal: AbortSignal,
 ): Promise<void> {
   const { id, file } = transfer
-  const { oldest, revision, whole } = file
+  const { oldest, revision, whole, fingerprints } = file
   const send = steadySender(out, signal)
   await send({
     header: responseHeader(edge, edge.node.status().header),
@@ -74,6 +75,8 @@ async function sendFrom(
     since: oldest,
     revision,
     whole,
+    since_fingerprint: fingerprints.since,
+    revision_fingerprint: fingerprints.revision,
     offset: from,
     times: await edge.clusterTimes.between(oldest, revision),
   })

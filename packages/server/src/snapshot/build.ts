@@ -34,6 +34,7 @@ import {
   META_KEYS,
   type RevisionKey,
 } from './etcdBuckets.js'
+import { fingerprintAt } from './fingerprint.js'
 import { RECOVERY_KEY, type RecoveryRecord } from './recoveryRecord.js'
 import { SnapshotFile } from './snapshotFile.js'
 import { changesOf, loadEach, openShards, runOn, type OpenShard, type ShardReader } from './shardSources.js'
@@ -46,6 +47,8 @@ export interface BuiltSnapshot {
   readonly revision: Revision
   /** It has everything, and not only changes. */
   readonly whole: boolean
+  /** Of the history at `oldest` and at `revision`; '': that revision is compacted. */
+  readonly fingerprints: { readonly since: string; readonly revision: string }
 }
 
 export interface BuildPlan {
@@ -120,7 +123,11 @@ export async function buildFromShards(
     }
     await file.finish()
     const whole = since === 0
-    return { file, oldest: whole ? compactRevision : since, revision: source.revision, whole }
+    const fingerprints = {
+      since: await fingerprintOf(source, since),
+      revision: await fingerprintOf(source, source.revision),
+    }
+    return { file, oldest: whole ? compactRevision : since, revision: source.revision, whole, fingerprints }
   } catch (error) {
     await file.close()
     throw error
@@ -227,6 +234,9 @@ async function fillKeys(file: SnapshotFile, source: Source): Promise<void> {
 function fillChanges(file: SnapshotFile, source: Source): Promise<void> {
   return addChanges(file, source, readersOf(source), source.since)
 }
+
+const fingerprintOf = async (source: Source, revision: Revision): Promise<string> =>
+  revision > source.machine.compactRevision ? fingerprintAt(readersOf(source), revision) : ''
 
 function readersOf({ shards, revision, machine: { compactRevision } }: Source): readonly ShardReader[] {
   return shards.map(({ machine, run }) => ({

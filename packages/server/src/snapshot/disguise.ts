@@ -1,3 +1,4 @@
+import { createHmac } from 'node:crypto'
 import type { Disguise } from '@kvorum/backup'
 import { EncryptedWriter } from '../encryption/encryptedFile.js'
 import { decrypted, mastersIn } from './sourceFile.js'
@@ -9,5 +10,7 @@ export async function backupDisguise(keyFile: string): Promise<Disguise | null> 
   return {
     writer: file => new EncryptedWriter({ writeFile: bytes => file.write(bytes) }, masters[0]!),
     reader: (name, file) => decrypted(name, file, masters),
+    seals: fingerprint =>
+      masters.map(master => createHmac('sha256', master).update(`fingerprint ${fingerprint}`).digest('hex')),
   }
 }
