@@ -43,6 +43,8 @@ t.test('seeds of every profile', async t => {
     ['sessions', 2],
     ['shardClocks', 1],
     ['shardUpgrades', 1],
+    ['shardDisks', 1],
+    ['overload', 1],
     ['merges', 2],
   ] as const
   for (const [profile, seeds] of runs) {
