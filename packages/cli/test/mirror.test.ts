@@ -1,6 +1,7 @@
 import t from 'tap'
 import { KvorumError } from '@kvorum/client'
 import type { Connection } from '#src/connection.js'
+import { Lag } from '#src/mirror/lag.js'
 import { mirror, type MirrorPlan } from '#src/mirror/mirror.js'
 import { run } from '#src/run.js'
 import { pair, record } from './fakes.js'
@@ -98,4 +99,13 @@ t.test('the destination has flags of its own', async t => {
   const both = record()
   t.equal(await run(both.io, ['make-mirror', 'a:1', '--dest-prefix=x', '--no-dest-prefix']), 128)
   t.match(both.err(), /cannot be combined/)
+})
+
+t.test('a mirror that works off a backlog is as old as what it has copied', async t => {
+  const lag = new Lag()
+  for (const revision of [10, 20, 30]) lag.saw({ revision, at: revision * 1000 })
+  t.equal(lag.reached(9), null)
+  t.strictSame(lag.reached(25), { revision: 20, at: 20_000 })
+  t.equal(lag.reached(29), null)
+  t.strictSame(lag.reached(30), { revision: 30, at: 30_000 })
 })

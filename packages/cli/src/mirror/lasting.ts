@@ -1,6 +1,7 @@
 import type { Init, pb } from '@kvorum/protocol'
 import { KvorumError } from '@kvorum/client'
 import type { WatchControl } from '../connection.js'
+import { Lag, type Sighting } from './lag.js'
 import { byRevision, opOf, reasonOf, sizeOf, TXN_BYTES_MAX, type MirrorPlan, type Told } from './mirror.js'
 import type { Position } from './position.js'
 import { differences, isPosition, type Side } from './reconcile.js'
@@ -15,8 +16,8 @@ export interface LastingPlan extends MirrorPlan {
 }
 
 export interface LastingTold extends Told {
-  /** Everything up to this revision of the source is there. */
-  upToDate(revision: number): void
+  /** Everything that the source had at that time is there. */
+  upToDate(sighting: Sighting): void
   /** Everything was compared, and so many keys had to be corrected. */
   compared(corrected: number): void
   readonly now: () => number
@@ -39,6 +40,7 @@ export class LastingMirror {
   readonly #plan: LastingPlan
   readonly #position: Position
   readonly #told: LastingTold
+  readonly #lag = new Lag()
   #compareAt: number
   #savedAt: number
 
@@ -87,7 +89,7 @@ export class LastingMirror {
   async #follow(from: number): Promise<void> {
     const { connection, range } = this.#source
     const control: WatchControl = { askProgress: null }
-    const timer = setInterval(() => control.askProgress?.(), ASK_MS)
+    const timer = setInterval(() => void this.#look(control), ASK_MS)
     try {
       for await (const response of connection.watch({ ...range, start_revision: from }, control)) {
         if (response.canceled && response.compact_revision > 0) return
@@ -98,6 +100,7 @@ export class LastingMirror {
             copied.map(event => opOf(event, this.#plan)),
             events[0]!.kv!.mod_revision,
           )
+          this.#reached(events[0]!.kv!.mod_revision)
         }
         if (response.events.length === 0) await this.#passed(response.header?.revision ?? 0)
         await this.#compare()
@@ -108,10 +111,28 @@ export class LastingMirror {
     throw new Error('the source has ended the watch')
   }
 
+  /** Never rejects: while the source does not answer, the lag grows. */
+  async #look(control: WatchControl): Promise<void> {
+    const { connection, range } = this.#source
+    const at = this.#told.now()
+    try {
+      const { header } = await connection.call('etcdserverpb.KV/Range', { key: range.key, count_only: true })
+      this.#lag.saw({ revision: header!.revision, at })
+      control.askProgress?.()
+    } catch {
+      // The watch tells if the source is gone for good.
+    }
+  }
+
+  #reached(revision: number): void {
+    const sighting = this.#lag.reached(revision)
+    if (sighting !== null) this.#told.upToDate(sighting)
+  }
+
   /** Nothing else has changed up to there. */
   async #passed(revision: number): Promise<void> {
     if (revision < this.#position.revision!) return
-    this.#told.upToDate(revision)
+    this.#reached(revision)
     const now = this.#told.now()
     if (revision === this.#position.revision || now - this.#savedAt < SAVE_MS) return
     await this.#write([], revision)

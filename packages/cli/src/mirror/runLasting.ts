@@ -1,5 +1,6 @@
 import type { Io } from '../io.js'
 import { startProgress } from '../progress.js'
+import type { Sighting } from './lag.js'
 import { LastingMirror, type LastingPlan } from './lasting.js'
 import { Position } from './position.js'
 import type { Side } from './reconcile.js'
@@ -15,7 +16,7 @@ export async function runLasting(
   { name, ...plan }: LastingPlan & { readonly name: string },
 ): Promise<never> {
   let copied = 0
-  let upToDate: { readonly revision: number; readonly at: number } | null = null
+  let upToDate: Sighting | null = null
   const progress = startProgress(io, 'keys')
   const tell = (): void => {
     progress.clear()
@@ -38,9 +39,9 @@ export async function runLasting(
       if (failures === 1) io.say(`The destination refuses a write; trying again (${reason}).`)
       return io.pause(AGAIN_MS)
     },
-    upToDate: revision => {
+    upToDate: sighting => {
       const isFirst = upToDate === null
-      upToDate = { revision, at: io.now() }
+      upToDate = sighting
       if (isFirst) tell()
     },
     compared: corrected => {

@@ -43,6 +43,7 @@ t.test('a mirror with a name goes on after a kill, and corrects what differs', a
   await copied()
   await at(source, 'put', 'app/2', 'two')
   await copied()
+  await holds('it to tell its lag', async () => /up to date \d+ s ago, at revision \d/.test(first.said()))
   first.child.kill('SIGKILL')
   await first.ended
 
