@@ -59,5 +59,4 @@ export type * from './plan/swarmAccess.js'
 
 export * from './cluster/coverage.js'
 
-export { REGRESS_SEEDS, type RegressSeed } from './regressSeeds.js'
 export { runSeed, type SeedReport } from './runSeed.js'

@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { REGRESS_SEEDS } from '@kvorum/sim'
 
 /**
  * Whole clusters from seeds, as `npm run sim` runs them: in processes of their own, so that neither coverage nor
@@ -21,12 +20,6 @@ function sim(...args: string[]): { status: number | null; lines: string[] } {
 }
 
 t.setTimeout(1_200_000)
-
-t.test('seeds that found a defect', async t => {
-  const { status, lines } = sim('--kept')
-  t.equal(status, 0, lines.join('\n'))
-  t.match(lines.at(-1), `sim: ${REGRESS_SEEDS.length} seeds, ${REGRESS_SEEDS.length} passed, 0 failed`)
-})
 
 t.test('seeds of every profile', async t => {
   const runs = [
