@@ -22,6 +22,9 @@ mount --make-rprivate /
 mount -t tmpfs none /run
 cp -r '${folder}' /run/test
 chmod 755 /run/test
+# The service sees neither /tmp nor /home, where the checkout may be.
+mkdir /run/test/checkout
+mount --rbind '${ROOT}' /run/test/checkout
 for place in /sys/fs/cgroup /tmp /var/lib /var/log /var/tmp; do mount -t tmpfs none $place; done
 mkdir /sys/fs/cgroup/systemd
 mount -t cgroup -o none,name=systemd cgroup /sys/fs/cgroup/systemd
@@ -42,7 +45,7 @@ function startSystemd(t: Test): (script: string) => string {
   mkdirSync(units)
   for (const target of TARGETS)
     writeFileSync(join(units, `${target}.target`), '[Unit]\nDefaultDependencies=no\n')
-  const command = join(ROOT, 'packages/cli/bin/kvorum.js')
+  const command = '/run/test/checkout/packages/cli/bin/kvorum.js'
   writeFileSync(join(folder, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${command}' "$@"\n`, {
     mode: 0o755,
   })
