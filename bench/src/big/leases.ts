@@ -6,7 +6,7 @@ import { Prober } from '../prober.js'
 import { figure, markdownTable } from '../table.js'
 import { clientOf, costOf, times } from './work.js'
 
-const GRANTS_PER_SECOND = 3_000
+const GRANTS_PER_SECOND = 1_500
 const TTL_MIN = 5
 const CALL_MS = 30_000
 
