@@ -298,3 +298,12 @@ t.test('a connection that sends nonsense is closed', async t => {
   }
   t.pass('both were')
 })
+
+t.test('while no member serves, the others are still asked only once a second', async t => {
+  let [asked, now] = [0, 0]
+  const members = (): Promise<never> => Promise.reject(new Error(`failure ${++asked}`))
+  const source = remembered({ service: () => Promise.resolve(null), members }, () => now)
+  for (now of [0, 500, 999]) await t.rejects(source.members('client', false), /failure 1/)
+  now = 1_000
+  await t.rejects(source.members('client', false), /failure 2/)
+})

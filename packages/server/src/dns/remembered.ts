@@ -21,8 +21,6 @@ export function remembered(
     const known = kept.get(name)
     if (known !== undefined && now() < known.until) return known.places
     const places = ask()
-    // What could not be found out is asked for again.
-    places.catch(() => kept.delete(name))
     kept.delete(name)
     kept.set(name, { until: now() + KEPT_MS, places })
     for (const oldest of kept.keys()) {
@@ -32,7 +30,12 @@ export function remembered(
     return places
   }
   return {
-    service: service => recall(service, () => source.service(service)),
+    service: service =>
+      recall(service, () => source.service(service)).catch((error: unknown) => {
+        // A local read is cheap to try again. A failure for members is kept: finding out asks all of them.
+        kept.delete(service)
+        throw error
+      }),
     members: async (side, secure) =>
       (await recall(`_${side} ${secure}`, () => source.members(side, secure))) ?? [],
   }
