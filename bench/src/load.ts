@@ -35,7 +35,6 @@ export interface LoadPlan {
 
 /** Latency is kept in nanoseconds with three significant digits, up to a minute. */
 const NANOS_MAX = 60_000_000_000
-const OUTSTANDING_MAX = 20_000
 /** For the answers that are still out when a load ends. */
 const DRAIN_MS = 30_000
 
@@ -135,6 +134,15 @@ export async function closedLoop(plan: LoadPlan, inFlight: number, hooks: Window
   return window.result()
 }
 
+/** How an open loop sends. */
+export interface Pace {
+  /** What has become due is sent this often. */
+  readonly everyMs: number
+  readonly outstandingMax: number
+}
+
+const EVEN: Pace = { everyMs: 1, outstandingMax: 20_000 }
+
 /**
  * `perSecond` requests at fixed moments, whether or not earlier ones are answered. Latency counts from the
  * moment a request was due, so that a stalled server cannot hide the requests it kept from being sent.
@@ -143,7 +151,7 @@ export async function openLoop(
   plan: LoadPlan,
   perSecond: number,
   hooks: WindowHooks,
-  outstandingMax: number = OUTSTANDING_MAX,
+  { everyMs, outstandingMax }: Pace = EVEN,
 ): Promise<LoadResult> {
   const { requests, connections } = plan
   const window = new Window()
@@ -169,7 +177,7 @@ export async function openLoop(
       })
     }
   }
-  const timer = setInterval(sendDue, 1)
+  const timer = setInterval(sendDue, everyMs)
   await sleep(plan.warmupMs)
   window.begin(hooks)
   await sleep(plan.measureMs)

@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import type { Cluster } from './cluster.js'
 import { Clusters } from './clusters.js'
 import { fill } from './fill.js'
-import { closedLoop, openLoop, type LoadPlan, type LoadResult } from './load.js'
+import { closedLoop, openLoop, type LoadPlan, type LoadResult, type Pace } from './load.js'
 import { machineLine } from './machine.js'
 import { metricMax } from './metrics.js'
 import { positive } from './options.js'
@@ -14,8 +14,8 @@ import { figure, markdownTable, mebibytes, median } from './table.js'
 
 const USAGE = `npm run bench:overload -- [options]
   --times LIST   multiples of the best rate that are offered, by commas (2,4)
-  --rounds N     (3)
-  --seconds N    of each load (8)
+  --rounds N     (4)
+  --seconds N    of each load (15)
   --flags LIST   for every member, by commas`
 
 const SPACE: KeySpace = { prefix: 'overload/', keys: 100_000, valueBytes: 256 }
@@ -23,8 +23,11 @@ const CONNECTIONS_PER_MEMBER = 4
 /** The best rate is that of one of these. */
 const BEARABLE = [256, 1_000]
 const CROWD = 20_000
-/** More than the members take together: they have to refuse. */
-const OUTSTANDING_MAX = 200_000
+/**
+ * More may be outstanding than the members take together: they have to refuse. The generator shares their cores, and with a write
+ * to every connection in every millisecond it would take a sixth of them.
+ */
+const FLOOD: Pace = { everyMs: 10, outstandingMax: 200_000 }
 const WARMUP_MS = 2_000
 
 interface Measured extends LoadResult {
@@ -46,22 +49,43 @@ async function measure(cluster: Cluster, title: string, load: () => Promise<Load
   return { ...result, title, rssPeak: peak.stop(), elections: (await leaderChanges(cluster)) - before }
 }
 
-/** Each load with its share of the round's best rate. */
-async function round(cluster: Cluster, plan: LoadPlan, times: readonly number[]): Promise<Row[]> {
+/** The loads take turns, so that the store's compactions and the machine's moods fall on all of them alike. */
+async function round(
+  cluster: Cluster,
+  plan: LoadPlan,
+  times: readonly number[],
+  earlier: readonly Measured[],
+): Promise<Measured[]> {
   const rows: Measured[] = []
-  for (const inFlight of [...BEARABLE, CROWD])
-    rows.push(await measure(cluster, `${inFlight} in flight`, () => closedLoop(plan, inFlight, {})))
-  const best = Math.max(...rows.map(({ perSecond }) => perSecond))
+  const closed = async (inFlight: number): Promise<void> => {
+    rows.push(await measure(cluster, inFlightTitle(inFlight), () => closedLoop(plan, inFlight, {})))
+  }
+  for (const inFlight of BEARABLE) await closed(inFlight)
+  const best = bestRate([...earlier, ...rows])
   for (const factor of times) {
-    const load = (): Promise<LoadResult> => openLoop(plan, factor * best, {}, OUTSTANDING_MAX)
+    const load = (): Promise<LoadResult> => openLoop(plan, factor * best, {}, FLOOD)
     rows.push(await measure(cluster, `${factor} times the best rate`, load))
   }
-  return rows.map(row => ({ ...row, share: row.perSecond / best }))
+  await closed(CROWD)
+  return rows
 }
 
-type Row = Measured & { readonly share: number }
+const inFlightTitle = (inFlight: number): string => `${inFlight} in flight`
 
-function table(rounds: readonly (readonly Row[])[]): string {
+const titled = (rows: readonly Measured[], title: string): Measured[] =>
+  rows.filter(row => row.title === title)
+
+const sum = (rows: readonly Measured[], of: (row: Measured) => number): number =>
+  rows.reduce((total, row) => total + of(row), 0)
+
+/** Over all rounds: the best of single rounds would be the luckiest one. */
+const rate = (rows: readonly Measured[], of: (row: Measured) => number): number =>
+  sum(rows, of) / sum(rows, row => row.seconds)
+
+const bestRate = (rows: readonly Measured[]): number =>
+  Math.max(...BEARABLE.map(inFlight => rate(titled(rows, inFlightTitle(inFlight)), row => row.ok)))
+
+function table(all: readonly Measured[]): string {
   const head = [
     'load',
     'puts/s',
@@ -74,19 +98,20 @@ function table(rounds: readonly (readonly Row[])[]): string {
     'elections',
     'most MiB',
   ]
-  const lines = rounds[0]!.map(({ title }, at) => {
-    const rows = rounds.map(each => each[at]!)
-    const middle = (of: (row: Row) => number): number => median(rows.map(of))
+  const lines = [...new Set(all.map(({ title }) => title))].map(title => {
+    const rows = titled(all, title)
+    const middle = (of: (row: Measured) => number): number => median(rows.map(of))
+    const puts = rate(rows, row => row.ok)
     return [
       title,
-      figure(middle(row => row.perSecond)),
-      `${Math.round(100 * middle(row => row.share))} %`,
-      middle(row => row.failed / row.seconds).toFixed(0),
-      middle(row => row.shed / row.seconds).toFixed(0),
+      figure(puts),
+      `${Math.round((100 * puts) / bestRate(all))} %`,
+      rate(rows, row => row.failed).toFixed(0),
+      rate(rows, row => row.shed).toFixed(0),
       figure(middle(row => row.p50)),
       figure(middle(row => row.p99)),
       `${Math.round(100 * middle(row => row.generatorCpu))} %`,
-      String(rows.reduce((sum, { elections }) => sum + elections, 0)),
+      String(sum(rows, row => row.elections)),
       mebibytes(Math.max(...rows.map(({ rssPeak }) => rssPeak))),
     ]
   })
@@ -97,8 +122,8 @@ async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       times: { type: 'string', default: '2,4' },
-      rounds: { type: 'string', default: '3' },
-      seconds: { type: 'string', default: '8' },
+      rounds: { type: 'string', default: '4' },
+      seconds: { type: 'string', default: '15' },
       flags: { type: 'string', default: '' },
       help: { type: 'boolean', default: false },
     },
@@ -125,9 +150,11 @@ async function main(): Promise<void> {
       requests: randomPuts(SPACE, 1),
       connections,
     }
-    const rounds: Row[][] = []
-    while (rounds.length < count) rounds.push(await round(cluster, plan, times))
-    console.log(`${machineLine()}\n\n${table(rounds)}`)
+    // Until the members' code is compiled, they are slower than their best.
+    await closedLoop(plan, BEARABLE.at(-1)!, {})
+    const rows: Measured[] = []
+    for (let done = 0; done < count; done++) rows.push(...(await round(cluster, plan, times, rows)))
+    console.log(`${machineLine()}\n\n${table(rows)}`)
   } finally {
     await clusters.closeAll()
   }

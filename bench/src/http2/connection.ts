@@ -10,7 +10,7 @@ import {
   WINDOW_DEFAULT,
 } from '@kvorum/grpc'
 import { FrameSplitter, FrameWriter } from './frames.js'
-import { decodeHead, encodeHeaders, type ResponseHead } from './hpack.js'
+import { encodeHeaders, KnownHeads } from './hpack.js'
 import { dataPayload, headersPayload, readSettings } from './payload.js'
 import { openStream, replyOf, takeMessage, type Call, type Reply, type Stream } from './stream.js'
 
@@ -20,7 +20,6 @@ export type { Call, Reply } from './stream.js'
 const QUEUE_MAX = 100_000
 const STREAM_WINDOW = 4 * 1024 * 1024
 const CONNECTION_WINDOW = 1024 * 1024 * 1024
-const HEADS_REMEMBERED_MAX = 1_000
 
 /** Unary gRPC calls on one HTTP/2 connection without TLS, with as little work per call as the protocol allows. */
 export class Http2Connection {
@@ -30,8 +29,7 @@ export class Http2Connection {
   readonly #splitter = new FrameSplitter()
   readonly #streams = new Map<number, Stream>()
   readonly #blocks = new Map<string, Buffer>()
-  /** Without a dynamic table equal blocks mean equal heads; a server repeats a handful of them. */
-  readonly #heads = new Map<string, ResponseHead>()
+  readonly #heads = new KnownHeads()
   readonly #queue: Call[] = []
   #queueHead = 0
   /** Streams with unsent data that wait for a window, oldest first. */
@@ -251,17 +249,11 @@ export class Http2Connection {
       case FRAME.data:
         return this.#data(flags, id, payload)
       case FRAME.headers:
-        this.#headerBlock = {
-          stream: id,
-          endStream: (flags & FLAG.endStream) !== 0,
-          parts: [headersPayload(flags, payload)],
-        }
-        return this.#headers(flags)
+        return this.#headers(flags, id, headersPayload(flags, payload))
       case FRAME.continuation:
-        this.#headerBlock?.parts.push(Buffer.from(payload))
-        return this.#headers(flags)
+        return this.#continuation(flags, payload)
       case FRAME.resetStream:
-        return this.#end(id, `stream reset with code ${payload.readUInt32BE(0)}`)
+        return this.#reset(id, payload)
       case FRAME.settings:
         return this.#settings(flags, payload)
       case FRAME.ping:
@@ -293,27 +285,31 @@ export class Http2Connection {
     if (ended) this.#end(id, 'stream ended without trailers')
   }
 
-  #headers(flags: number): void {
+  #headers(flags: number, id: number, fragment: Buffer): void {
+    const endStream = (flags & FLAG.endStream) !== 0
+    if ((flags & FLAG.endHeaders) !== 0) this.#head(id, endStream, fragment)
+    else this.#headerBlock = { stream: id, endStream, parts: [Buffer.from(fragment)] }
+  }
+
+  #continuation(flags: number, fragment: Buffer): void {
     const block = this.#headerBlock
+    block?.parts.push(Buffer.from(fragment))
     if ((flags & FLAG.endHeaders) === 0 || block === null) return
     this.#headerBlock = null
-    const bytes = block.parts.length === 1 ? block.parts[0]! : Buffer.concat(block.parts)
-    const head = this.#head(bytes)
-    const stream = this.#streams.get(block.stream)
+    this.#head(block.stream, block.endStream, Buffer.concat(block.parts))
+  }
+
+  #head(id: number, endStream: boolean, block: Buffer): void {
+    const head = this.#heads.read(block)
+    const stream = this.#streams.get(id)
     if (stream === undefined) return
     if (head.grpcStatus !== null) stream.status = head.grpcStatus
     if (head.grpcMessage !== null) stream.text = head.grpcMessage
-    if (block.endStream) this.#end(block.stream, `HTTP status ${head.httpStatus ?? 'unknown'}`)
+    if (endStream) this.#end(id, stream.status === null ? `HTTP status ${head.httpStatus ?? 'unknown'}` : '')
   }
 
-  #head(bytes: Buffer): ResponseHead {
-    const key = bytes.toString('latin1')
-    let head = this.#heads.get(key)
-    if (head === undefined) {
-      head = decodeHead(bytes)
-      if (this.#heads.size < HEADS_REMEMBERED_MAX) this.#heads.set(key, head)
-    }
-    return head
+  #reset(id: number, payload: Buffer): void {
+    if (this.#streams.has(id)) this.#end(id, `stream reset with code ${payload.readUInt32BE(0)}`)
   }
 
   #end(id: number, reason: string): void {

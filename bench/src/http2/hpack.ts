@@ -40,6 +40,22 @@ interface Block {
   at: number
 }
 
+const HEADS_KNOWN_MAX = 16
+
+/** Equal blocks mean equal heads, and a server repeats a handful of them. */
+export class KnownHeads {
+  readonly #known: { readonly block: Buffer; readonly head: ResponseHead }[] = []
+
+  read(block: Buffer): ResponseHead {
+    for (const known of this.#known)
+      if (known.block.length === block.length && known.block.equals(block)) return known.head
+    if (this.#known.length === HEADS_KNOWN_MAX) this.#known.shift()
+    const head = decodeHead(block)
+    this.#known.push({ block: Buffer.from(block), head })
+    return head
+  }
+}
+
 export function decodeHead(bytes: Buffer): ResponseHead {
   const block: Block = { bytes, at: 0 }
   const found = new Map<string, string>()

@@ -62,8 +62,6 @@ export class AnswerHeads {
   #usesTable = true
   /** The client has made its table smaller: the next block has to say that this side knows. */
   #owesResize = false
-  /** The last refusal: an overloaded server gives the same one to most calls. */
-  #refused: { readonly status: Status; readonly block: Buffer } | null = null
 
   constructor(out: FrameWriter) {
     this.#out = out
@@ -93,16 +91,7 @@ export class AnswerHeads {
 
   /** The end of one that did not; where there was no head, this is it as well. */
   refusal(stream: number, hasHead: boolean, status: Status): void {
-    if (this.#refused?.status !== status) {
-      const { code, details, metadata = [] } = status
-      const fields: Field[] = [
-        ['grpc-status', String(code)],
-        ['grpc-message', percentEncoded(details)],
-        ...metadata,
-      ]
-      this.#refused = { status, block: Buffer.concat([HEAD.plain, ...fields.map(literal)]) }
-    }
-    const { block } = this.#refused
+    const block = refusalBlock(status)
     this.#write(stream, FLAG.endStream, hasHead ? block.subarray(HEAD.plain.length) : block)
   }
 
@@ -123,6 +112,23 @@ export class AnswerHeads {
     if (resize) this.#out.u8(EMPTY_TABLE)
     this.#out.bytes(block)
   }
+}
+
+/** An overloaded server gives the same few to most calls. */
+const refusalBlocks = new WeakMap<Status, Buffer>()
+
+function refusalBlock(status: Status): Buffer {
+  const known = refusalBlocks.get(status)
+  if (known !== undefined) return known
+  const { code, details, metadata = [] } = status
+  const fields: Field[] = [
+    ['grpc-status', String(code)],
+    ['grpc-message', percentEncoded(details)],
+    ...metadata,
+  ]
+  const block = Buffer.concat([HEAD.plain, ...fields.map(literal)])
+  refusalBlocks.set(status, block)
+  return block
 }
 
 /** As gRPC wants it: printable ASCII stays, and every other byte of the text's UTF-8 becomes %XX. */

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
+import { Queue } from '@kvorum/model'
 import type { Status } from './answerHeads.js'
 import { CODE } from './frames.js'
 import type { FrameWriter } from './frameWriter.js'
 import type { Head } from './head.js'
 import type { BodyReader, MessageSink } from './messageReader.js'
-import { Queue } from './queue.js'
 import { prefixOf, type Sending } from './sending.js'
 
 /** What a call needs of its connection. */

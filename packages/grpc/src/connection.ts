@@ -24,6 +24,8 @@ import { STATUS } from './status.js'
 
 /** Who answers calls. */
 export interface Service {
+  /** Asked first, before anything is kept of the call: a status refuses it, at a fraction of the cost. */
+  refuseAtOnce?(head: Head): Status | null
   /** Whom to give what the client sends; a status: the call is refused. */
   open(call: Call): CallSink | Status
   /** The same for HTTP that is not gRPC; absent: it is refused. */
@@ -35,6 +37,11 @@ const CALL_WINDOW = 512 * 1024
 const CONNECTION_WINDOW = 4 * 1024 * 1024
 /** A client that was told why its connection ends has so long to read it. */
 const FAREWELL_MS = 1000
+/**
+ * After so many calls the rest of the process has its turn. A socket can bring thousands in one round of the event loop, and
+ * while they are read, none of those before them gets any nearer to its answer.
+ */
+const CALLS_IN_A_ROW = 128
 
 /** Clients count in odd numbers. */
 const orderOf = (id: number): number => id >> 1
@@ -60,6 +67,7 @@ export class Connection implements CallOwner, FrameSink {
   #greeted = 0
   #block: HeaderBlock | null = null
   #lastCall = 0
+  #callsInARow = 0
   /** The client was told to go, and has not said that it knows. */
   #drainAsked = false
   /** Calls after this one are not taken; see `drain`. */
@@ -239,6 +247,13 @@ export class Connection implements CallOwner, FrameSink {
     // Messages are bounded by themselves; the rest are answers to frames that cost the client nothing.
     if (this.sending.unread > this.#limits.unreadBytesMax)
       this.close(CODE.enhanceYourCalm, 'too many answers have not been read')
+    else if (this.#callsInARow >= CALLS_IN_A_ROW) this.#giveWay()
+  }
+
+  #giveWay(): void {
+    this.#callsInARow = 0
+    this.socket.pause()
+    setImmediate(() => this.socket.resume())
   }
 
   #readPreface(chunk: Buffer): number {
@@ -377,14 +392,28 @@ export class Connection implements CallOwner, FrameSink {
   #begin(id: number, endStream: boolean, head: Head | null): void {
     if (id <= this.#lastCall) return this.#trailers(id, endStream)
     this.#lastCall = id
+    this.#callsInARow++
     // Clients may send one that is not taken again, here or elsewhere.
     const isTaken = id <= this.#lastTaken && this.#calls.size < this.#limits.callsMax
     if (!isTaken) this.#resetCall(id, CODE.refusedStream)
     else if (head === null || head.refusal !== null) this.#beginOther(id, endStream, head)
-    else {
+    else this.#beginGrpc(id, endStream, head)
+  }
+
+  #beginGrpc(id: number, endStream: boolean, head: Head): void {
+    const refusal = this.#service.refuseAtOnce?.(head) ?? null
+    if (refusal === null) {
       const reader = new MessageReader(this.#limits.messageBytesMax, head.encoding)
-      this.#open(new Call(this, id, head, this.#now + head.timeoutMs, reader), endStream)
+      return this.#open(new Call(this, id, head, this.#now + head.timeoutMs, reader), endStream)
     }
+    this.sending.heads.refusal(id, false, refusal)
+    this.#endedAtHead(id, endStream)
+  }
+
+  /** The client may still be sending: it can stop. */
+  #endedAtHead(id: number, endStream: boolean): void {
+    if (!endStream) this.sending.out.reset(id, CODE.noError)
+    this.sending.schedule()
   }
 
   #resetCall(id: number, code: number): void {
@@ -398,8 +427,7 @@ export class Connection implements CallOwner, FrameSink {
     if (head !== null && this.#service.openHttp !== undefined)
       return this.#openHttp(new HttpCall(this, id, head), endStream)
     this.sending.heads.httpRefusal(id, head?.refusal ?? '431')
-    if (!endStream) this.sending.out.reset(id, CODE.noError)
-    this.sending.schedule()
+    this.#endedAtHead(id, endStream)
   }
 
   #open(call: Call, endStream: boolean): void {

@@ -1,7 +1,8 @@
 import { deflateSync, gzipSync } from 'node:zlib'
 import t from 'tap'
-import { FLAG, FRAME } from '#src/frames.js'
-import { pattern, start, until, type Client } from './rig.js'
+import type { Status } from '@kvorum/grpc'
+import { CODE, FLAG, FRAME } from '#src/frames.js'
+import { Echo, pattern, start, until, type Client } from './rig.js'
 import { begin, call, callFields, data, frame, HELLO_WIDE, literal, message, reset } from './wire.js'
 
 /** gRPC over HTTP/2, as its protocol says. */
@@ -253,4 +254,31 @@ t.test('a head over several frames, padded and with a priority', async t => {
   )
   t.equal((await statusOf(client, 1)).get('grpc-status'), '0')
   t.strictSame(client.hearing.answer(1).data, message('padded'))
+})
+
+t.test('a call that is refused at once is never opened, and the next one is served', async t => {
+  class Busy extends Echo {
+    isBusy = true
+    refuseAtOnce = (): Status | null => (this.isBusy ? { code: 8, details: 'busy' } : null)
+  }
+  const service = new Busy()
+  const client = start(t, {}, service).connect()
+  client.say(begin(1, '/one'), data(1, message('a')), data(1, Buffer.of(), FLAG.endStream))
+  t.match(Object.fromEntries(await statusOf(client, 1)), { 'grpc-status': '8', 'grpc-message': 'busy' })
+  t.equal(client.hearing.answer(1).reset, CODE.noError, 'the client may stop sending')
+  t.equal(service.opened.length, 0)
+  service.isBusy = false
+  client.say(call(3, '/one', 'b'))
+  t.equal((await statusOf(client, 3)).get('grpc-status'), '0')
+})
+
+t.test('a flood of calls leaves the event loop to others in between', async t => {
+  const { connect, service } = start(t)
+  const client = connect()
+  await client.settled()
+  for (let first = 1; first < 4_000; first += 400)
+    client.push(Buffer.concat(Array.from({ length: 200 }, (_, at) => call(first + 2 * at, '/one', 'a'))))
+  const opened = [0]
+  await until('all calls', () => opened.push(service.opened.length) > 0 && service.opened.length === 2_000)
+  t.equal(Math.max(...opened.slice(1).map((count, round) => count - opened[round]!)), 200)
 })

@@ -1,6 +1,12 @@
 import { LIMITS } from '@kvorum/model'
 import t from 'tap'
+import { SILENT } from '@kvorum/server'
+import { closeEdge, createEdge, edgeLimits } from '#src/edge/edge.js'
 import { Overload } from '#src/edge/overload.js'
+import { shedUnary } from '#src/edge/unary.js'
+import { REGISTRY, type AnyUnary } from '#src/rpc/registry.js'
+import { FakeNode } from './fakeNode.js'
+import { configOf } from './harness.js'
 
 const PER_MS = 10
 
@@ -50,4 +56,20 @@ t.test('a lasting overload is refused, and the rest is answered quickly and at t
 t.test('afterwards a burst is taken again', async t => {
   const before = (now: number): number => (now < 5_000 ? 4 * PER_MS : 1)
   t.equal(serve(now => (now === 15_000 ? 9_000 : before(now))).refused, serve(before).refused)
+})
+
+t.test('an overloaded member refuses puts unread and counts them, but lets leases through', async t => {
+  const edge = createEdge(new FakeNode(), edgeLimits(configOf()), SILENT, 1000, t.testdir())
+  t.teardown(() => closeEdge(edge))
+  const shed = (name: string): unknown => shedUnary(edge, REGISTRY.find(rpc => rpc.name === name) as AnyUnary)
+  edge.state.pending = LIMITS.overloadPendingMin
+  t.equal(shed('etcdserverpb.KV/Put'), null, 'not before the overload')
+  // It never becomes calm, however slowly this test runs.
+  edge.state.overload!.failed('timeout', Infinity)
+  edge.state.overload!.succeeded(LIMITS.overloadDelayMs, edge.state.pending, 0)
+  t.equal(shed('etcdserverpb.Lease/LeaseGrant'), null)
+  t.same(shed('etcdserverpb.KV/Put'), { code: 'tooManyRequests', outcome: 'notApplied' })
+  t.equal(edge.metrics.calls.totals().writes, 1)
+  edge.state.pending--
+  t.equal(shed('etcdserverpb.KV/Put'), null, 'an answer makes room for one more')
 })

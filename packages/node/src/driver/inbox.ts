@@ -1,45 +1,104 @@
-import { LIMITS } from '@kvorum/model'
-import type { Input } from '../state/types.js'
+import { LIMITS, Queue } from '@kvorum/model'
+import type { Input, Parcel } from '../state/types.js'
 
-/** What waits for the next turns, in the order of its arrival. */
+/** Of a turn, the part that is let in of the held requests however much else waits: they are never starved. */
+const HELD_SHARE_MIN = 1 / 4
+
+/**
+ * What waits for the next turns, in the order of its arrival. Only requests beyond what one turn takes are held back, and
+ * everything else passes them: behind thousands of requests, an acknowledgement would come so late that the leader steps down.
+ */
 export class Inbox {
-  #inputs: Input[] = []
-  #size = 0
+  readonly #next = new Line()
+  readonly #held = new Line()
+
+  get length(): number {
+    return this.#next.length + this.#held.length
+  }
+
+  /** More than a turn can take. */
+  get isLong(): boolean {
+    return this.#next.size + this.#held.size > LIMITS.turnInputsMax
+  }
+
+  put(input: Input): void {
+    if (this.#held.length === 0 && this.#next.size + sizeOf(input) <= LIMITS.turnInputsMax)
+      return this.#next.push(input)
+    if (changesPeer(input)) {
+      this.#letIn(Infinity)
+      this.#next.push(input)
+    } else if (input.kind === 'parcels') this.#divide(input)
+    else (input.kind === 'request' || input.kind === 'cancel' ? this.#held : this.#next).push(input)
+  }
+
+  /** The first of them. Every parcel of a peer counts as one, and what does not fit of a frame stays in front. */
+  take(max: number): readonly Input[] {
+    if (this.#held.length > 0) this.#letIn(Math.max(max - this.#next.size, Math.ceil(max * HELD_SHARE_MIN)))
+    return this.#next.take(max)
+  }
+
+  #divide(frame: Frame): void {
+    const requests = frame.parcels.filter(isRequest)
+    if (requests.length > 0) this.#held.push({ ...frame, parcels: requests })
+    if (requests.length < frame.parcels.length)
+      this.#next.push({ ...frame, parcels: frame.parcels.filter(parcel => !isRequest(parcel)) })
+  }
+
+  #letIn(count: number): void {
+    for (const input of this.#held.take(count)) this.#next.push(input)
+  }
+}
+
+type Frame = Extract<Input, { kind: 'parcels' }>
+
+/** Inputs in order. */
+class Line {
+  /** With every parcel counted. */
+  size = 0
+  readonly #inputs = new Queue<Input>()
+  /** Parcels of the first input that have been taken. */
+  #begun = 0
 
   get length(): number {
     return this.#inputs.length
   }
 
-  /** More than a turn can take. */
-  get isLong(): boolean {
-    return this.#size > LIMITS.turnInputsMax
-  }
-
-  put(input: Input): void {
+  push(input: Input): void {
     this.#inputs.push(input)
-    this.#size += sizeOf(input)
+    this.size += sizeOf(input)
   }
 
-  /** The first of them. Every parcel of a peer counts as one, and what does not fit of a frame stays in front. */
-  take(max: number): readonly Input[] {
-    let left = max
-    let whole = 0
-    for (const input of this.#inputs) {
-      const size = sizeOf(input)
-      if (size > left) break
-      left -= size
-      whole++
+  take(max: number): Input[] {
+    const taken: Input[] = []
+    for (let left = max; left > 0 && this.length > 0;) {
+      const piece = this.#takePiece(left)
+      taken.push(piece)
+      left -= sizeOf(piece)
+      this.size -= sizeOf(piece)
     }
-    const taken = this.#inputs.splice(0, whole)
-    const next = this.#inputs[0]
-    if (left > 0 && next?.kind === 'parcels') {
-      taken.push({ ...next, parcels: next.parcels.slice(0, left) })
-      this.#inputs[0] = { ...next, parcels: next.parcels.slice(left) }
-      left = 0
-    }
-    this.#size -= max - left
     return taken
+  }
+
+  #takePiece(max: number): Input {
+    const first = this.#inputs.first!
+    const from = this.#begun
+    if (first.kind !== 'parcels' || (from === 0 && first.parcels.length <= max)) return this.#inputs.shift()!
+    this.#begun = from + max < first.parcels.length ? from + max : 0
+    if (this.#begun === 0) this.#inputs.shift()
+    return { ...first, parcels: first.parcels.slice(from, from + max) }
   }
 }
 
 const sizeOf = (input: Input): number => (input.kind === 'parcels' ? input.parcels.length : 1)
+
+const kindOf = (parcel: Parcel): Parcel['kind'] => (parcel.kind === 'relayed' ? parcel.message : parcel).kind
+
+const isRequest = (parcel: Parcel): boolean => kindOf(parcel) === 'request'
+
+const GREETINGS: ReadonlySet<Parcel['kind']> = new Set(['hello', 'welcome', 'refused'])
+
+/** These pass no request: one that a member sent before its restart would be answered to its next start. */
+const changesPeer = (input: Input): boolean =>
+  input.kind === 'parcels'
+    ? input.parcels.some(parcel => GREETINGS.has(kindOf(parcel)))
+    : input.kind === 'peerUp' || input.kind === 'peerDown' || input.kind === 'peerRefused'

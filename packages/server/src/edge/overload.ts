@@ -20,6 +20,10 @@ export class Overload {
   #windowEnds = 0
   #failedAt = -Infinity
 
+  get isOn(): boolean {
+    return this.#limit !== Infinity
+  }
+
   /** `pending`: requests in progress, with this one. */
   admits(pending: number, clock: Clock = performance): boolean {
     if (pending <= this.#limit) return true
@@ -28,10 +32,10 @@ export class Overload {
       this.#limit = Infinity
       return true
     }
+    this.#failedAt = now
     return false
   }
 
-  /** Also for the requests that it has refused itself. */
   failed(code: ErrorCode, now: number): void {
     if (FOR_LACK_OF_TIME.has(code)) this.#failedAt = now
   }
@@ -41,7 +45,7 @@ export class Overload {
    * failures alone may mean that there is no leader.
    */
   succeeded(tookMs: number, pending: number, now: number): boolean {
-    if (this.#limit === Infinity) {
+    if (!this.isOn) {
       if (tookMs < LIMITS.overloadDelayMs || pending < LIMITS.overloadPendingMin) return false
       if (now - this.#failedAt > CALM_MS) return false
       this.#beginWindow(0, now)

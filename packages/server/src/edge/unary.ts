@@ -61,8 +61,8 @@ export interface Wire<Encoded> {
   readonly encode: (response: unknown) => Encoded
 }
 
-/** One object, so that a transport can keep its encoded form. */
-export const OVERLOADED: Refusal = refuse('tooManyRequests')
+const OVERLOADED: Refusal = refuse('tooManyRequests')
+const OVERLOADED_CODE = errorFor(OVERLOADED.error).grpcName
 
 /** Leases, locks, watches and operators get through an overload. */
 const SHED_SERVICE = 'etcdserverpb.KV'
@@ -71,12 +71,23 @@ export function admit(edge: Edge, { labels }: AnyHandler, meta: CallMeta): Refus
   const { state, limits, leader } = edge
   if (state.stopping) return refuse('stopped')
   if (state.pending > limits.pendingRequestsMax) return OVERLOADED
-  if (labels.service === SHED_SERVICE && state.overload?.admits(state.pending) === false) return OVERLOADED
+  if (isShed(edge, labels, state.pending)) return OVERLOADED
   if (meta.clientVersion !== '' && !isVersionText(meta.clientVersion))
     return refuse('invalidClientApiVersion')
   if (meta.requireLeader && !leader.known()) return refuse('noLeader')
   edge.metrics.calls.admitted(labels, meta.clientVersion)
   return null
+}
+
+const isShed = ({ state }: Edge, { service }: AnyHandler['labels'], pending: number): boolean =>
+  service === SHED_SERVICE && state.overload?.admits(pending) === false
+
+/** Refuses and counts a call that `admit` would not let in for overload, before its request has been read. */
+export function shedUnary(edge: Edge, { labels }: AnyUnary): KvError | null {
+  if (!isShed(edge, labels, edge.state.pending + 1)) return null
+  edge.metrics.calls.started(labels)
+  edge.metrics.calls.handled(labels, OVERLOADED_CODE, 0)
+  return OVERLOADED.error
 }
 
 type Refusal = { readonly ok: false; readonly error: KvError }
@@ -136,6 +147,7 @@ export function endUnary(
   if (rpc.labels.service === SHED_SERVICE) noticeOverload(edge, error, took, ended)
   if (took < edge.limits.slowRequestMs || rpc.waits === true) return
   edge.metrics.calls.slow(rpc.labels)
+  if (!mayLogSlow(edge, ended)) return
   logSlow(edge, {
     rpc: rpc.name,
     tookMs: Math.round(took),
@@ -174,14 +186,16 @@ const shownStages = (times: StageTimes | null): Partial<StageTimes> =>
 /** An overloaded server has thousands of slow requests: one line a second says how many were not told. */
 const SLOW_LOG_EVERY_MS = 1000
 
-function logSlow({ state, logger }: Edge, facts: object): void {
-  const { slowLog } = state
-  const now = performance.now()
+function mayLogSlow({ state: { slowLog } }: Edge, now: number): boolean {
   if (now < slowLog.quietUntil) {
     slowLog.unsaid++
-    return
+    return false
   }
-  logger.warn({ ...facts, othersSinceLast: slowLog.unsaid }, 'a request took too long')
   slowLog.quietUntil = now + SLOW_LOG_EVERY_MS
+  return true
+}
+
+function logSlow({ state: { slowLog }, logger }: Edge, facts: object): void {
+  logger.warn({ ...facts, othersSinceLast: slowLog.unsaid }, 'a request took too long')
   slowLog.unsaid = 0
 }

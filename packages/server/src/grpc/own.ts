@@ -3,14 +3,13 @@ import { TLSSocket } from 'node:tls'
 import { GrpcServer, type Call, type CallSink, type Head, type Status } from '@kvorum/grpc'
 import { LIMITS, type KvError, type Result } from '@kvorum/model'
 import { remoteOf } from '@kvorum/peer'
-import { errorFor, OUTCOME_HEADER } from '@kvorum/protocol'
 import { tokenOf } from '../auth/bearer.js'
 import { UnaryCall, type Encoded } from '../edge/direct.js'
 import type { Edge } from '../edge/edge.js'
 import { openStream, type StreamWire } from '../edge/stream.js'
 import { endSpan } from '../edge/span.js'
 import { openInSpan } from '../edge/traced.js'
-import { OVERLOADED } from '../edge/unary.js'
+import { shedUnary } from '../edge/unary.js'
 import { overHttp2 } from '../http/http2.js'
 import type { CallMeta } from '../rpc/handler.js'
 import { LargeRange } from '../rpc/largeRange.js'
@@ -19,6 +18,7 @@ import { commonNameOf } from '../tls/judge.js'
 import type { Caller, CallSpan } from '../tracing/tracing.js'
 import type { AcceptHttp, GrpcFront, GrpcOptions } from './front.js'
 import { sendLarge } from './largeCall.js'
+import { statusOf, statusWithOutcome } from './statuses.js'
 
 const HANDLERS: ReadonlyMap<string, AnyHandler> = new Map(
   REGISTRY.map(handler => [handler.rpc.path, handler]),
@@ -47,6 +47,7 @@ export function createOwnGrpc(edge: Edge, options: GrpcOptions, http: AcceptHttp
   const server = new GrpcServer(
     {
       open: tracing === null ? open : openTraced,
+      ...(tracing === null ? { refuseAtOnce: head => shed(edge, head) } : {}),
       ...(http === null ? {} : { openHttp: call => overHttp2(call, http) }),
     },
     {
@@ -64,6 +65,13 @@ export function createOwnGrpc(edge: Edge, options: GrpcOptions, http: AcceptHttp
     drain: graceMs => server.drain(graceMs),
     close: () => server.close(),
   }
+}
+
+function shed(edge: Edge, { path }: Head): Status | null {
+  if (edge.state.overload?.isOn !== true) return null
+  const handler = HANDLERS.get(path)
+  const error = handler?.kind === 'unary' && handler.single !== undefined ? shedUnary(edge, handler) : null
+  return error === null ? null : statusWithOutcome(error)
 }
 
 const UNIMPLEMENTED = 12
@@ -96,19 +104,6 @@ const callerOf = ({ head, socket }: Call): Caller => ({
   tracestate: head.get('tracestate'),
   host: socket.remoteAddress ?? '',
 })
-
-function statusOf(error: KvError): Status {
-  const { grpc, message } = errorFor(error)
-  return { code: grpc, details: message }
-}
-
-/** Beside the status, which cannot tell it: whether the refused write has had an effect. */
-const withOutcome = (error: KvError): Status => ({
-  ...statusOf(error),
-  metadata: [[OUTCOME_HEADER, error.outcome]],
-})
-
-const OVERLOADED_STATUS = withOutcome(OVERLOADED.error)
 
 /** One message, one answer. */
 class OneMessage extends UnaryCall implements CallSink {
@@ -152,8 +147,7 @@ class OneMessage extends UnaryCall implements CallSink {
   }
 
   #refuse(error: KvError): void {
-    if (this.#rpc.single === undefined) this.#call.refuse(statusOf(error))
-    else this.#call.refuse(error === OVERLOADED.error ? OVERLOADED_STATUS : withOutcome(error))
+    this.#call.refuse(this.#rpc.single === undefined ? statusOf(error) : statusWithOutcome(error))
   }
 }
 
