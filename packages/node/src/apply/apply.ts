@@ -97,6 +97,7 @@ export function driveApply(turn: Turn, group: Group): void {
   applying.batch = batch
   applying.at = 0
   applying.fetched = false
+  applying.scannedAt = Infinity
   applying.since = turn.now
   enterApply(turn, group, applying.batch)
   applyOn(turn, group)
@@ -151,6 +152,7 @@ function fetchBatch(turn: Turn, group: Group): void {
     return
   }
   const snapshot = overlaySnapshot(overlay)
+  if (need.scans.length > 1) applying.scannedAt = turn.state.nextId
   applying.waiting = true
   runTask(turn, {
     ...applyingWork(group),

@@ -30,6 +30,8 @@ export interface Applying {
   at: number
   /** The rows that the rest of the batch looks at have been fetched. */
   fetched: boolean
+  /** The id of that fetch, where it has scans; Infinity: there is none. Its pages are good only with the layers since then. */
+  scannedAt: number
   /** The batch's rows, or the rows of a long command, are on their way, or its publication is. */
   waiting: boolean
   /** The long command that the state machine is in; null: it is between two commands, or in a short one. */
@@ -140,6 +142,7 @@ export const createApplying = (): Applying => ({
   batch: [],
   at: 0,
   fetched: false,
+  scannedAt: Infinity,
   waiting: false,
   hidden: null,
   since: 0,

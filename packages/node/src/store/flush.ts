@@ -1,5 +1,5 @@
 import type { GroupId, Index, Millis, StoreWrite } from '@kvorum/model'
-import { overlayDrop, overlayFreeze } from '@kvorum/machine'
+import { overlayBytes, overlayDrop, overlayFreeze } from '@kvorum/machine'
 import { purgeLog } from '@kvorum/raft'
 import { isCrowded } from '../consensus/beatOutbox.js'
 import { isIdle } from '../state/idle.js'
@@ -138,7 +138,7 @@ export function afterNextSync(turn: Turn, act: (turn: Turn) => void): void {
 function dropStored(turn: Turn): void {
   const { flushing, overlay } = turn.state
   if (flushing.stored.length === 0) return
-  const oldest = oldestHold(turn)
+  const oldest = Math.min(oldestHold(turn), oldestScan(turn.state))
   const held = flushing.stored.findIndex(({ fence }) => fence > oldest)
   const free = flushing.stored.splice(0, held < 0 ? flushing.stored.length : held)
   if (free.length === 0) return
@@ -148,6 +148,21 @@ function dropStored(turn: Turn): void {
   for (const group of turn.state.groups.values()) {
     if (group.raft !== null && !(crowded && isIdle(group))) turn.touched.add(group)
   }
+}
+
+/**
+ * The oldest fetch whose pages a batch of entries is still working through. Without the layers since then, each of its entries would
+ * scan again by itself. That only costs time, so it gives way where memory is short or the batch has to wait.
+ */
+function oldestScan({ groups, overlay, options }: NodeState): number {
+  if (2 * overlayBytes(overlay) > options.limits.overlayBytesMax) return Infinity
+  let oldest = Infinity
+  for (const group of groups.values()) {
+    const { at, batch, scannedAt, lacksRightSince } = group.applying
+    if (at < batch.length && lacksRightSince === null && group.quarantined === null && isWhole(group))
+      oldest = Math.min(oldest, scannedAt)
+  }
+  return oldest
 }
 
 /** Enough could be purged after a sync to be worth one. */
