@@ -316,12 +316,15 @@ export const isWriteOfOneKey = (bytes: Uint8Array, opAt: number): boolean =>
 
 /** The same command with the revision that the oracle gave it. */
 export function stamped(bytes: Uint8Array, stamp: Revision): Uint8Array {
-  if (bytes[2] !== 0) return withHeader(bytes, { ...commandHeader(bytes), stamp })
+  if (bytes[2] !== 0) return withHeader(bytes, withStamp(commandHeader(bytes), stamp))
   const out = new ByteWriter(bytes.length + STAMP_BYTES_MAX)
   return out.u8(COMMAND_FORMAT).u8(bytes[1]!).u8(FLAG_STAMP).varint(stamp).raw(bytes.subarray(3)).finish()
 }
 
 const STAMP_BYTES_MAX = 8
+
+const withStamp = ({ authRevision, session, writable }: CommandHeader, stamp: Revision): CommandHeader =>
+  writable === undefined ? { authRevision, session, stamp } : { authRevision, session, writable, stamp }
 
 /** A prepare as its leader proposes it: the transaction's revision will be above `after`. */
 export function prepareAbove(bytes: Uint8Array, after: Revision): Uint8Array {
@@ -373,8 +376,10 @@ function readStart(input: ByteReader): { kind: number; header: CommandHeader } {
   const plain = { authRevision, session }
   if ((flags & (FLAG_WRITABLE | FLAG_STAMP)) === 0) return { kind, header: plain }
   const header =
-    (flags & FLAG_WRITABLE) === 0 ? plain : { ...plain, writable: readMany(input, () => readRange(input)) }
-  return { kind, header: flags & FLAG_STAMP ? { ...header, stamp: input.varint() } : header }
+    (flags & FLAG_WRITABLE) === 0
+      ? plain
+      : { authRevision, session, writable: readMany(input, () => readRange(input)) }
+  return { kind, header: flags & FLAG_STAMP ? withStamp(header, input.varint()) : header }
 }
 
 function readBody(kind: number, input: ByteReader): ShardCommand {

@@ -1,5 +1,5 @@
 import { NO_LEASE, type LeaseId, type Revision } from './ids.js'
-import type { KeyRange } from './range.js'
+import { pointRange, type KeyRange } from './range.js'
 
 /** What clients ask of keys. The same records serve plain requests and the operations inside a transaction. */
 
@@ -144,4 +144,18 @@ export function isWrite(op: Op): boolean {
     case 'txn':
       return op.success.some(isWrite) || op.failure.some(isWrite)
   }
+}
+
+/** All keys that an operation may look at or change, in any branch, compares included. */
+export const rangesOf = (op: Op): KeyRange[] => addRanges(op, [])
+
+function addRanges(op: Op, into: KeyRange[]): KeyRange[] {
+  if (op.kind !== 'txn') {
+    into.push(op.kind === 'put' ? pointRange(op.key) : op.range)
+    return into
+  }
+  for (const { range } of op.compares) into.push(range)
+  for (const nested of op.success) addRanges(nested, into)
+  for (const nested of op.failure) addRanges(nested, into)
+  return into
 }

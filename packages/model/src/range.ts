@@ -46,7 +46,10 @@ export const rangeCovers = (outer: KeyRange, inner: KeyRange): boolean =>
   isEmptyRange(inner) ||
   (compareBytes(outer.start, inner.start) <= 0 && compareEnds(inner.end, outer.end) <= 0)
 
-export const rangesOverlap = (a: KeyRange, b: KeyRange): boolean => !isEmptyRange(intersectRanges(a, b))
+export const rangesOverlap = (a: KeyRange, b: KeyRange): boolean =>
+  endsAfter(a, b.start) && endsAfter(b, a.start) && !isEmptyRange(a) && !isEmptyRange(b)
+
+const endsAfter = ({ end }: KeyRange, key: Uint8Array): boolean => end === null || compareBytes(key, end) < 0
 
 export function intersectRanges(a: KeyRange, b: KeyRange): KeyRange {
   return {

@@ -3,6 +3,7 @@ import {
   encodeShardCommand,
   groupId,
   leaseId,
+  rangesOf,
   utf8,
   type ClientRequest,
   type ClientResult,
@@ -11,7 +12,6 @@ import {
   type WatchRequest,
 } from '@kvorum/model'
 import { encodeMetaCommand, rangesBetween, type AuthCommand } from '@kvorum/placement'
-import { rangesOf } from '#src/calls/commands.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs } from './requests.js'
 

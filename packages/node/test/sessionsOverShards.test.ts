@@ -7,6 +7,7 @@ import {
   leaseId,
   LEVEL,
   LIMITS,
+  rangesOf,
   utf8,
   type ClientRequest,
   type ClientResult,
@@ -16,7 +17,6 @@ import {
   type SessionId,
 } from '@kvorum/model'
 import { encodeMetaCommand } from '@kvorum/placement'
-import { rangesOf } from '#src/calls/commands.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, reply } from './requests.js'
 

@@ -1,5 +1,11 @@
-import { encodeShardCommand, utf8, type ClientRequest, type ClientResult, type Op } from '@kvorum/model'
-import { rangesOf } from '#src/calls/commands.js'
+import {
+  encodeShardCommand,
+  rangesOf,
+  utf8,
+  type ClientRequest,
+  type ClientResult,
+  type Op,
+} from '@kvorum/model'
 import { MiniCluster, type MiniOptions } from './miniCluster.js'
 
 /** A cluster whose keys are in three shards, and what tests of several shards ask it. */

@@ -96,12 +96,12 @@ export function messageFromWire(wire: Wire): Message {
       const prevIndex = number(rest[0])
       const entries = entriesFromWire(prevIndex, list(rest[3]))
       return {
-        ...head,
         kind: 'append',
         prevIndex,
         prevTerm: number(rest[1]),
         commit: number(rest[2]),
         entries,
+        ...head,
       }
     }
     case RAFT.appendReply:
@@ -116,16 +116,16 @@ export function messageFromWire(wire: Wire): Message {
             needSnapshot: bool(rest[4]),
           }
         : {
-            ...head,
             kind: 'appendReply',
             prevIndex: number(rest[0]),
             rejected: false,
             match: number(rest[2]),
+            ...head,
           }
     case RAFT.heartbeat:
-      return { ...head, kind: 'heartbeat', commit: number(rest[0]), round: number(rest[1]) }
+      return { kind: 'heartbeat', commit: number(rest[0]), round: number(rest[1]), ...head }
     case RAFT.heartbeatReply:
-      return { ...head, kind: 'heartbeatReply', round: number(rest[0]), needSnapshot: bool(rest[1]) }
+      return { kind: 'heartbeatReply', round: number(rest[0]), needSnapshot: bool(rest[1]), ...head }
     case RAFT.snapshot:
       return {
         ...head,
@@ -135,13 +135,13 @@ export function messageFromWire(wire: Wire): Message {
         config: configFromWire(list(rest[2])),
       }
     case RAFT.readIndex:
-      return { ...head, kind: 'readIndex', context: number(rest[0]) }
+      return { kind: 'readIndex', context: number(rest[0]), ...head }
     case RAFT.readIndexReply:
       return {
-        ...head,
         kind: 'readIndexReply',
         context: number(rest[0]),
         index: rest[1] === null ? null : number(rest[1]),
+        ...head,
       }
     case RAFT.timeoutNow:
       return { ...head, kind: 'timeoutNow' }

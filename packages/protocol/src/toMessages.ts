@@ -177,7 +177,7 @@ export function toWatchResponse(identity: Identity, response: WatchResponse): In
     case 'canceled':
       return { ...common, ...cancellation(response) }
     case 'events':
-      return { ...common, fragment: response.fragment, events: response.events.map(toEvent) }
+      return { fragment: response.fragment, events: response.events.map(toEvent), ...common }
     case 'progress':
       return common
   }

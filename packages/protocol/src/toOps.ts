@@ -103,15 +103,15 @@ export function toCompare(compare: pb.Compare): Result<Compare> {
   const guard = { range: requestRange(compare.key, compare.range_end), result }
   switch (target) {
     case 'version':
-      return ok({ ...guard, target, operand: compare.version ?? 0 })
+      return ok({ target, operand: compare.version ?? 0, ...guard })
     case 'create':
-      return ok({ ...guard, target, operand: compare.create_revision ?? 0 })
+      return ok({ target, operand: compare.create_revision ?? 0, ...guard })
     case 'mod':
-      return ok({ ...guard, target, operand: compare.mod_revision ?? 0 })
+      return ok({ target, operand: compare.mod_revision ?? 0, ...guard })
     case 'value':
-      return ok({ ...guard, target, operand: compare.value ?? EMPTY })
+      return ok({ target, operand: compare.value ?? EMPTY, ...guard })
     case 'lease':
-      return ok({ ...guard, target, operand: leaseId(compare.lease ?? 0n) })
+      return ok({ target, operand: leaseId(compare.lease ?? 0n), ...guard })
   }
 }
 

@@ -1,5 +1,5 @@
-import { encodeShardCommand, isWrite, leaseId, LIMITS, ok, pointRange, refuse } from '@kvorum/model'
-import type { ClientRequest, KeyRange, Op, Result } from '@kvorum/model'
+import { encodeShardCommand, isWrite, leaseId, LIMITS, ok, rangesOf, refuse } from '@kvorum/model'
+import type { ClientRequest, Op, Result } from '@kvorum/model'
 import type { Messages, Rpcs } from './messages.js'
 import type * as pb from './messages.js'
 import type { RpcName } from './rpcs.js'
@@ -54,9 +54,11 @@ function range(message: pb.RangeRequest): Result<Prepared> {
   const op = toRangeOp(message)
   if (!op.ok) return op
   const { serializable, max_age_ms: maxAgeMs } = message
-  const read = { kind: 'read', op: op.value } as const
   return ok({
-    request: maxAgeMs > 0 ? { ...read, serializable: false, maxAgeMs } : { ...read, serializable },
+    request:
+      maxAgeMs > 0
+        ? { kind: 'read', op: op.value, serializable: false, maxAgeMs }
+        : { kind: 'read', op: op.value, serializable },
     op: op.value,
   })
 }
@@ -85,7 +87,7 @@ function leaseGrant(message: pb.LeaseGrantRequest): Result<Prepared> {
 }
 
 const write = (op: Op): Prepared => ({
-  request: { kind: 'write', ranges: opRanges(op), command: encodeShardCommand({ kind: 'write', op }) },
+  request: { kind: 'write', ranges: rangesOf(op), command: encodeShardCommand({ kind: 'write', op }) },
   op,
 })
 
@@ -94,30 +96,13 @@ const write = (op: Op): Prepared => ({
  * any range says nothing about that, so it gets the stronger read.
  */
 function isSerializable(message: pb.TxnRequest): boolean {
-  const ranges = rangesOf(message)
+  const ranges = readsOf(message)
   return ranges.length > 0 && ranges.every(request => request.serializable)
 }
 
-function rangesOf(message: pb.TxnRequest): pb.RangeRequest[] {
+function readsOf(message: pb.TxnRequest): pb.RangeRequest[] {
   return [...message.success, ...message.failure].flatMap(op => {
     if (op.request_range !== null) return [op.request_range]
-    return op.request_txn === null ? [] : rangesOf(op.request_txn)
+    return op.request_txn === null ? [] : readsOf(op.request_txn)
   })
-}
-
-/** Every range the operation may touch, in either branch, compares included. */
-export function opRanges(op: Op): KeyRange[] {
-  switch (op.kind) {
-    case 'put':
-      return [pointRange(op.key)]
-    case 'delete':
-    case 'range':
-      return [op.range]
-    case 'txn':
-      return [
-        ...op.compares.map(compare => compare.range),
-        ...op.success.flatMap(opRanges),
-        ...op.failure.flatMap(opRanges),
-      ]
-  }
 }

@@ -8,6 +8,7 @@ import {
   leaseId,
   NO_LEASE,
   nodeId,
+  rangesOf,
   utf8,
   type KeyValue,
   type OpReply,
@@ -21,7 +22,6 @@ import {
   encodePairs,
   toKeyValue,
   codec,
-  opRanges,
   REQUEST_RPCS,
   rpcNamed,
   toClientRequest,
@@ -187,7 +187,7 @@ t.test('the ranges of a request are all it may touch', async t => {
       ],
     }),
   )
-  const ranges = opRanges(op).map(({ start, end }) => [hex(start), end === null ? null : hex(end)])
+  const ranges = rangesOf(op).map(({ start, end }) => [hex(start), end === null ? null : hex(end)])
   t.strictSame(ranges, [
     ['61', '62'],
     ['62', '6200'],

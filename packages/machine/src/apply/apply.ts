@@ -286,8 +286,8 @@ function* applyWrite(entry: EntryWrites, view: View, op: Op, stamp: Revision | n
   // The edge has checked that; two changes of a key at one revision would overwrite each other's rows.
   if (op.kind === 'txn' && hasDuplicateKey(op)) return refuse('duplicateKey')
   // Everything below the entry's own revision that touches its keys has been applied, whatever else was handed out.
-  const source = { view, revision: entry.revision - 1, compactRevision: machine.compactRevision }
-  const plan = yield* planOp({ ...source, own: null }, op)
+  const source = { view, revision: entry.revision - 1, compactRevision: machine.compactRevision, own: null }
+  const plan = yield* planOp(source, op)
   const run = openRun(source, plan, entry, machine.responseBytesMax)
   const error = yield* checkPlan(run, put => machine.leases.has(put.lease))
   if (error !== null) return { error }

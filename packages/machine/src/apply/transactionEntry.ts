@@ -82,7 +82,7 @@ export function* workTransaction(
     const { reply, learn } = outcome.value
     return finish(
       entry,
-      { ...at, stamp },
+      { index: at.index, term: at.term, stamp },
       {
         reply,
         commit: () => {

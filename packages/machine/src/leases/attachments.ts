@@ -49,11 +49,11 @@ export const openAttachments = (range: KeyRange, lease: LeaseId, applying: Revis
 })
 
 export const attachmentScan = (rows: { gte: Uint8Array; lt: Uint8Array }) => ({
-  ...rows,
   reverse: false,
   values: false,
   rowsMax: VERSIONS_MAX,
   bytesMax: LIMITS.pageBytesMax,
+  ...rows,
 })
 
 /** The next attached keys with their versions, possibly none; null behind the last. */

@@ -7,7 +7,7 @@ import {
   type OverlaySnapshot,
   snapshotIsStale,
 } from '../rows/overlay.js'
-import { createAhead, type Prefetched, type View } from '../rows/view.js'
+import { type Ahead, createAhead, type Prefetched, type View } from '../rows/view.js'
 import type { Machine } from '../state/machine.js'
 
 /**
@@ -47,22 +47,40 @@ export function createReader(
 }
 
 /** What a command sees: the state before it, whatever it has written of itself already. */
-export function commandView(machine: Machine, overlay: Overlay, prefetched: Prefetched | null): View {
-  let fetched = prefetched
-  let ahead = createAhead(prefetched)
-  return {
-    checksum: machine.checksum,
-    revision: machine.revision,
-    past: () => machine.applying !== 0,
-    lookup: key => overlayGet(overlay, key),
-    layers: () => overlaySnapshot(overlay).layers,
-    get ahead() {
-      // While the command waited, or entries before it, layers that came after the fetch may have gone into the store.
-      if (fetched !== null && snapshotIsStale(overlay, fetched.overlay)) {
-        fetched = null
-        ahead = createAhead(null)
-      }
-      return ahead
-    },
+export const commandView = (machine: Machine, overlay: Overlay, prefetched: Prefetched | null): View =>
+  new CommandView(machine, overlay, prefetched)
+
+class CommandView implements View {
+  readonly checksum: Checksum
+  readonly revision: Revision
+  readonly #machine: Machine
+  readonly #overlay: Overlay
+  #ahead: Ahead
+
+  constructor(machine: Machine, overlay: Overlay, prefetched: Prefetched | null) {
+    this.checksum = machine.checksum
+    this.revision = machine.revision
+    this.#machine = machine
+    this.#overlay = overlay
+    this.#ahead = createAhead(prefetched)
+  }
+
+  past(): boolean {
+    return this.#machine.applying !== 0
+  }
+
+  lookup(key: Uint8Array): Uint8Array | null | undefined {
+    return overlayGet(this.#overlay, key)
+  }
+
+  layers(): OverlaySnapshot['layers'] {
+    return overlaySnapshot(this.#overlay).layers
+  }
+
+  get ahead(): Ahead {
+    const fetched = this.#ahead.prefetched
+    // While the command waited, or entries before it, layers that came after the fetch may have gone into the store.
+    if (fetched !== null && snapshotIsStale(this.#overlay, fetched.overlay)) this.#ahead = createAhead(null)
+    return this.#ahead
   }
 }

@@ -118,11 +118,11 @@ export const canWalkBack = (view: View, revision: Revision): boolean => !mustAsk
 
 /** The first page that a walk over the range asks for when there is no history to ask. */
 export const firstScan = (table: number, range: KeyRange, reverse: boolean): StoreScan => ({
-  ...rowsOfKeys(table, range),
   reverse,
   values: true,
   rowsMax: LIMITS.pageRowsMax,
   bytesMax: LIMITS.pageBytesMax,
+  ...rowsOfKeys(table, range),
 })
 
 function* onlyKey(view: View, cursor: KeyCursor): Step<KeyValue[]> {

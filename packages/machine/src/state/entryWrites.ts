@@ -118,7 +118,7 @@ export const chargeOf = (kv: KeyValue): number => versionCharge(kv.key.length, k
 export function writePut(entry: EntryWrites, position: number, kv: KeyValue, old: KeyValue | null): void {
   const { machine } = entry
   const rowKey = currentKey(kv.key)
-  const row = encodeCurrent(machine.checksum, rowKey, entry.changes > 0 ? { ...kv, sub: entry.changes } : kv)
+  const row = encodeCurrent(machine.checksum, rowKey, entry.changes > 0 ? asChange(kv, entry.changes) : kv)
   write(entry, rowKey, row.value)
   addToSum(entry, row.crc)
   entry.logicalDelta += chargeOf(kv)
@@ -128,6 +128,16 @@ export function writePut(entry: EntryWrites, position: number, kv: KeyValue, old
   if (kv.lease !== NO_LEASE && old?.lease !== kv.lease) attach(entry, kv.lease, kv.key)
   remember(entry, position, { kind: 'put', kv, prev: old })
 }
+
+const asChange = ({ key, create, mod, version, value, lease }: KeyValue, sub: number): KeyValue => ({
+  key,
+  create,
+  mod,
+  version,
+  value,
+  lease,
+  sub,
+})
 
 /** All rows of the deletion of one key, whose version before the entry is `old`. */
 export function writeDelete(entry: EntryWrites, position: number, old: KeyValue): void {

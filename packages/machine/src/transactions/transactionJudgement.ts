@@ -50,14 +50,17 @@ function* factsOf(shard: JudgedShard, put: PutOp): Step<PutFacts> {
 }
 
 /** Depth first, of both branches. */
-function comparesOf(op: Op): Compare[] {
-  if (op.kind !== 'txn') return []
-  return [...op.compares, ...op.success.flatMap(comparesOf), ...op.failure.flatMap(comparesOf)]
+function comparesOf(op: Op, into: Compare[] = []): Compare[] {
+  if (op.kind !== 'txn') return into
+  into.push(...op.compares)
+  for (const nested of op.success.concat(op.failure)) comparesOf(nested, into)
+  return into
 }
 
-function putsOf(op: Op): PutOp[] {
-  if (op.kind === 'put') return [op]
-  return op.kind === 'txn' ? [...op.success.flatMap(putsOf), ...op.failure.flatMap(putsOf)] : []
+function putsOf(op: Op, into: PutOp[] = []): PutOp[] {
+  if (op.kind === 'put') into.push(op)
+  else if (op.kind === 'txn') for (const nested of op.success.concat(op.failure)) putsOf(nested, into)
+  return into
 }
 
 /**

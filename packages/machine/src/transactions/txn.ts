@@ -72,20 +72,25 @@ export interface Run {
 const OPERATIONS_PER_TURN = 256
 
 export const openRun = (
-  source: Omit<RangeSource, 'own'>,
+  { view, revision, compactRevision }: Omit<RangeSource, 'own'>,
   plan: Plan,
   entry: EntryWrites | null,
   responseBytesMax: number,
 ): Run => {
   const own = createOwnWrites()
-  const mod = entry?.revision ?? source.revision + 1
-  return { source: { ...source, own }, own, entry, plan, responseBytesMax, mod, charge: 0, operations: 0 }
+  const mod = entry?.revision ?? revision + 1
+  const source = { view, revision, compactRevision, own }
+  return { source, own, entry, plan, responseBytesMax, mod, charge: 0, operations: 0 }
 }
 
 /** What must be known before the first operation has an effect: a transaction fails as a whole. */
 export function* checkPlan(run: Run, hasLease: (op: PutOp) => boolean): Step<KvError | null> {
   const leaves = leavesOf(run.plan)
-  if (leaves.length > 1) yield* warmRows(run.source.view, leaves.flatMap(pointRow))
+  if (leaves.length > 1)
+    yield* warmRows(
+      run.source.view,
+      leaves.map(pointRow).filter(row => row !== null),
+    )
   // etcd's order, which shows where several things are wrong: all puts before all ranges, and of a put the
   // lease first where it stands alone.
   const alone = run.plan.kind === 'leaf'
@@ -106,9 +111,9 @@ export function* checkPlan(run: Run, hasLease: (op: PutOp) => boolean): Step<KvE
   return null
 }
 
-function pointRow({ op }: Leaf): Uint8Array[] {
-  if (op.kind === 'put') return [currentKey(op.key)]
-  return op.kind === 'delete' && isPoint(op.range) ? [currentKey(op.range.start)] : []
+function pointRow({ op }: Leaf): Uint8Array | null {
+  if (op.kind === 'put') return currentKey(op.key)
+  return op.kind === 'delete' && isPoint(op.range) ? currentKey(op.range.start) : null
 }
 
 /** Carries out the plan and answers. A refusal comes before any write has left the entry. */

@@ -7,6 +7,7 @@ import {
   type Revision,
   type StoreAnswer,
   type StoreNeed,
+  type StoreScan,
 } from '@kvorum/model'
 import {
   overlayBytes,
@@ -146,7 +147,7 @@ function fetchBatch(turn: Turn, group: Group): void {
     if (put !== null) return prefetchPut(overlay, put)
     return command === null ? NOTHING : notInMemory(overlay, prefetch(machine.shard, command))
   })
-  const need = { gets: needs.flatMap(({ gets }) => gets), scans: needs.flatMap(({ scans }) => scans) }
+  const need = joined(needs)
   if (need.gets.length === 0 && need.scans.length === 0) {
     applyBatch(turn, group)
     return
@@ -154,18 +155,30 @@ function fetchBatch(turn: Turn, group: Group): void {
   const snapshot = overlaySnapshot(overlay)
   if (need.scans.length > 1) applying.scannedAt = turn.state.nextId
   applying.waiting = true
-  runTask(turn, {
-    ...applyingWork(group),
-    step: fetchOnce(need, answer => keepRows(overlay, turn.state.options.checksum, need, answer)),
-    done: (later, answer) => {
-      shareAnswer(rest, needs, answer, snapshot)
-      applying.waiting = false
-      applyBatch(later, group)
-    },
-  })
+  runTask(
+    turn,
+    applyingWork(group, {
+      step: fetchOnce(need, answer => keepRows(overlay, turn.state.options.checksum, need, answer)),
+      done: (later, answer) => {
+        shareAnswer(rest, needs, answer, snapshot)
+        applying.waiting = false
+        applyBatch(later, group)
+      },
+    }),
+  )
 }
 
 const NOTHING: StoreNeed = { gets: [], scans: [] }
+
+function joined(needs: readonly StoreNeed[]): StoreNeed {
+  const gets: Uint8Array[] = []
+  const scans: StoreScan[] = []
+  for (const need of needs) {
+    for (const key of need.gets) gets.push(key)
+    for (const scan of need.scans) scans.push(scan)
+  }
+  return { gets, scans }
+}
 
 /** `look` sees the answer before anybody else, and may find it damaged. */
 function* fetchOnce(
@@ -194,11 +207,14 @@ function shareAnswer(
 }
 
 /** What the store work of applying has in common: it ends without a trace when the group's state is dropped. */
-const applyingWork = (
+const applyingWork = <Value>(
   group: Group,
-): Pick<Work<unknown>, 'group' | 'view' | 'failed' | 'paused' | 'holdsLayers'> => ({
+  { step, done }: Pick<Work<Value>, 'step' | 'done'>,
+): Work<Value> => ({
   group: group.id,
   view: null,
+  step,
+  done,
   failed: () => resetApplying(group.applying),
   // A command that has begun to be a long one lets reads go on.
   paused: later => {
@@ -222,26 +238,28 @@ function applyBatch(turn: Turn, group: Group): void {
     turn.applyBytesLeft -= chargeOf(pending.entry)
     applying.waiting = true
     if (applying.at > 0) applying.since = turn.now
-    runTask(turn, {
-      ...applyingWork(group),
-      step: applyEntry(turn, group, pending),
-      done: (later, outcome) => {
-        noticeSlowApply(later, group, pending, applying.since)
-        const isHidden = outcome.kind === 'worked' && isLong(outcome.worked)
-        const hidden = isHidden ? hiddenCommand(group) : null
-        if (hidden !== null && isHidden) {
-          // Nothing behind it is applied before it is shown; `driveHidden` goes on from here.
-          hidden.worked = outcome.worked
-          hidden.workedAt = later.now
-          later.touched.add(group)
-          return
-        }
-        entryWorked(later, group, pending, outcome)
-        progress.done = true
-        // What needed more rows comes back in a later turn, and takes the rest of the batch with it.
-        if (!progress.inLoop) applyBatch(later, group)
-      },
-    })
+    runTask(
+      turn,
+      applyingWork(group, {
+        step: applyEntry(turn, group, pending),
+        done: (later, outcome) => {
+          noticeSlowApply(later, group, pending, applying.since)
+          const isHidden = outcome.kind === 'worked' && isLong(outcome.worked)
+          const hidden = isHidden ? hiddenCommand(group) : null
+          if (hidden !== null && isHidden) {
+            // Nothing behind it is applied before it is shown; `driveHidden` goes on from here.
+            hidden.worked = outcome.worked
+            hidden.workedAt = later.now
+            later.touched.add(group)
+            return
+          }
+          entryWorked(later, group, pending, outcome)
+          progress.done = true
+          // What needed more rows comes back in a later turn, and takes the rest of the batch with it.
+          if (!progress.inLoop) applyBatch(later, group)
+        },
+      }),
+    )
     progress.inLoop = false
     if (!progress.done) break
   }

@@ -3,6 +3,7 @@ import {
   isLendable,
   leaseLocksOf,
   leasesOf,
+  rangesOf,
   refuse,
   type LeaseId,
   type SessionTag,
@@ -40,7 +41,6 @@ import {
   type ShardRevisions,
 } from '@kvorum/placement'
 import { isJoint } from '@kvorum/raft'
-import { rangesOf } from '../calls/commands.js'
 import type { Pending } from '../state/applying.js'
 import { isFrozen, type GroupMachine } from '../state/groupMachine.js'
 import { isTransactional, leaseToLock, transactionEntry } from '../transactions/entries.js'
@@ -76,6 +76,7 @@ export function* applyShardEntry(
   pending: Pending,
 ): Generator<StoreNeed, ShardOutcome, StoreAnswer> {
   const { entry, command, header, prefetched } = pending
+  const { index, term, data } = entry
   const { shard } = machine
   assert(shard !== null, () => 'an entry is applied without a state machine')
   switch (entry.kind) {
@@ -108,7 +109,7 @@ export function* applyShardEntry(
     const worked = yield* workTransaction(
       shard,
       overlay,
-      { ...entry, command, header },
+      { index, term, data, command, header, stamp: null },
       prefetched,
       transaction.entry,
     )
@@ -128,7 +129,7 @@ export function* applyShardEntry(
       return { kind: 'spread' }
     }
   }
-  const worked = yield* workCommand(shard, overlay, { ...entry, command, header, stamp }, prefetched)
+  const worked = yield* workCommand(shard, overlay, { index, term, data, command, header, stamp }, prefetched)
   return { kind: 'worked', worked }
 }
 

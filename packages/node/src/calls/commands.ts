@@ -1,14 +1,4 @@
-import {
-  assert,
-  commandHeader,
-  encodeShardCommand,
-  type ClientRequest,
-  type KeyRange,
-  type Op,
-  type RangeOp,
-  type TxnOp,
-  withHeader,
-} from '@kvorum/model'
+import { assert, commandHeader, encodeShardCommand, type ClientRequest, withHeader } from '@kvorum/model'
 import { encodeMetaCommand, withMetaAuthRevision } from '@kvorum/placement'
 
 /** The log entry of a request that changes something, with what it was allowed by. `lends`: all members know lent sessions. */
@@ -52,22 +42,5 @@ function plainCommand(request: ClientRequest, lends: boolean): Uint8Array {
     }
     default:
       assert(false, () => `a ${request.kind} request is not a command`)
-  }
-}
-
-/** All keys that an operation may look at or change, in any branch. */
-export function rangesOf(op: Op | RangeOp | TxnOp): KeyRange[] {
-  switch (op.kind) {
-    case 'put':
-      return [{ start: op.key, end: Buffer.concat([op.key, Buffer.of(0)]) }]
-    case 'delete':
-    case 'range':
-      return [op.range]
-    case 'txn':
-      return [
-        ...op.compares.map(compare => compare.range),
-        ...op.success.flatMap(rangesOf),
-        ...op.failure.flatMap(rangesOf),
-      ]
   }
 }

@@ -1,8 +1,7 @@
-import { refuse } from '@kvorum/model'
+import { rangesOf, refuse } from '@kvorum/model'
 import { routeRanges } from '@kvorum/placement'
 import type { Group, Turn } from '../state/state.js'
 import { finishCall, type Call } from './calls.js'
-import { rangesOf } from './commands.js'
 import { routeOf } from './routing.js'
 import { awaitLeader } from './stages.js'
 

@@ -4,6 +4,7 @@ import {
   META_GROUP,
   ok,
   pointRange,
+  rangesOf,
   replyOf,
   type ClientRequest,
   type ClientResult,
@@ -23,7 +24,6 @@ import {
 import { mergePages, mergeRanges, partOfRange } from '@kvorum/machine'
 import { routeRanges } from '@kvorum/placement'
 import { answerPlainly, failCall, finishCall, type Call } from '../calls/calls.js'
-import { rangesOf } from '../calls/commands.js'
 import { askPart } from '../calls/gather.js'
 import { learnRoute } from '../calls/routing.js'
 import { agedHeader, noteOracleTerm } from '../state/headers.js'

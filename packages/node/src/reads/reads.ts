@@ -128,7 +128,7 @@ export function readsConfirmed(turn: Turn, group: Group, read: ReadState): void 
   if (read.index > group.machine.applied) for (const call of calls) enterStage(call, 'catchUp', turn.now)
   // Of those that only prove something, the oldest is through first.
   if (calls.length === 0 && reads.confirmed.some(waiting => waiting.calls.length === 0)) return
-  reads.confirmed.push({ ...round, index: read.index })
+  reads.confirmed.push({ index: read.index, ...round })
   serveReads(turn, group)
 }
 

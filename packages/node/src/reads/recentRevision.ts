@@ -1,7 +1,6 @@
-import type { GroupId, Index, Millis } from '@kvorum/model'
+import { rangesOf, type GroupId, type Index, type Millis } from '@kvorum/model'
 import { routeRanges } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
-import { rangesOf } from '../calls/commands.js'
 import type { Turn } from '../state/state.js'
 import { isDueAgain, revisionOf } from './agedReads.js'
 import { readAtOneRevision, readStanding } from './oracleReads.js'

@@ -1,6 +1,7 @@
 import {
   decodeReply,
   rangeCovers,
+  rangesOf,
   type ClientResult,
   type GroupId,
   type Index,
@@ -9,7 +10,6 @@ import {
 } from '@kvorum/model'
 import { resolvedByLog, routeRanges } from '@kvorum/placement'
 import { openCall, type Call } from '../calls/calls.js'
-import { rangesOf } from '../calls/commands.js'
 import { exactly } from '../calls/routing.js'
 import { hasState } from '../state/groupMachine.js'
 import { oracleTerm } from '../state/headers.js'

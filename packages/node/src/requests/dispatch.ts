@@ -5,6 +5,7 @@ import {
   FIRST_LEVEL,
   LIMITS,
   META_GROUP,
+  rangesOf,
   type ClientRequest,
   type ClientResult,
   type GroupId,
@@ -13,7 +14,6 @@ import {
 } from '@kvorum/model'
 import { decodeMetaCommand, metaCommandLevel, routeRanges, shardOf } from '@kvorum/placement'
 import { failCall, finishCall, openCall, type Call } from '../calls/calls.js'
-import { rangesOf } from '../calls/commands.js'
 import { canForwardTo, forwardCall, takeBack } from '../calls/forwarding.js'
 import { callMoved } from '../calls/moved.js'
 import { isElsewhere, noteRemote, placeElsewhere } from '../calls/remotes.js'

@@ -39,7 +39,7 @@ export function queueForOracle(turn: Turn, group: Group, call: Call, ask: Oracle
     awaitLeader(turn, group, call)
     return
   }
-  group.oracle = oracleAsked(group.oracle, { ...ask, from: call })
+  group.oracle = oracleAsked(group.oracle, { from: call, ...ask })
   turn.touched.add(group)
 }
 

@@ -90,7 +90,7 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
     return
   }
   const id = { coordinator: duty.coordinator, sequence: duty.nextSequence++ }
-  work.age ??= { ...id, since: state.seen.revision }
+  work.age ??= { since: state.seen.revision, ...id }
   work.tries++
   const { age } = work
   const participants = shares.map(({ group }) => group)
@@ -166,13 +166,13 @@ function carryOut(turn: Turn, running: Running, orders: readonly CoordinatorOrde
         break
       case 'decide':
         if (order.outcome.kind === 'commit') running.work.call.mayHaveEffect = true
-        decide(turn, running, encodeShardCommand({ ...order, id, ...answerToKeep(running, order.outcome) }))
+        decide(turn, running, encodeShardCommand({ id, ...order, ...answerToKeep(running, order.outcome) }))
         break
       case 'answer':
         answer(turn, running, order.outcome.kind === 'commit')
         break
       case 'end':
-        end(turn, running, order.group, encodeShardCommand({ ...order, id }))
+        end(turn, running, order.group, encodeShardCommand({ id, ...order }))
         break
       case 'forget':
         askShard(turn, order.group, encodeShardCommand({ kind: 'forget', id }), () => undefined)

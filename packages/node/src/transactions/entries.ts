@@ -163,7 +163,7 @@ function prepareEntry(
   return remembering(machine, state, {
     kind: 'prepare',
     work,
-    reply: judgement => ({ kind: 'voted', vote: { ...vote, index, judgement } }),
+    reply: judgement => ({ kind: 'voted', vote: { index, judgement, ...vote } }),
   })
 }
 

@@ -137,7 +137,7 @@ export function applyPrepare(
   after: Revision,
   range: KeyRange,
 ): { readonly state: Transactions; readonly vote: Vote } {
-  const { id, age, locks, work } = prepare
+  const { id, age, primary, participants, locks, work } = prepare
   if (hasEnded(state, id)) return { state, vote: { kind: 'over' } }
   if (state.frozen === true) return { state, vote: { kind: 'moved' } }
   if (!locks.every(lock => rangeCovers(range, lock))) return { state, vote: { kind: 'moved' } }
@@ -156,7 +156,7 @@ export function applyPrepare(
     const dies = holders.some(holder => compareAges(holder.age, age) < 0)
     return { state, vote: dies ? { kind: 'die' } : { kind: 'wait', behind: holders.map(other => other.id) } }
   }
-  const prepared = [...state.prepared, { ...prepare, after, heirs: [] }]
+  const prepared = [...state.prepared, { id, age, primary, participants, locks, work, after, heirs: [] }]
   return { state: { ...state, prepared }, vote: { kind: 'prepared', after } }
 }
 
@@ -192,7 +192,7 @@ export function applyDecision(state: Transactions, id: TransactionId, wanted: Tr
   const ended = endHere(state, id)
   const participants = ended.released?.participants ?? []
   const records = [...state.records, { id, outcome: wanted, participants, heirs: ended.heirs }]
-  return { ...ended, state: { ...ended.state, records }, outcome: wanted }
+  return { outcome: wanted, ...ended, state: { ...ended.state, records } }
 }
 
 /** The outcome, as the primary's record has it, is applied in another participant. */
@@ -202,7 +202,7 @@ export function applyOutcome(state: Transactions, id: TransactionId, outcome: Tr
     outcome.kind === 'abort' || preparedOf(state, id) !== undefined,
     () => `transaction ${id.sequence} commits in a shard that has not prepared it`,
   )
-  return { ...endHere(state, id), outcome }
+  return { outcome, ...endHere(state, id) }
 }
 
 /** The locks go, the end is remembered; also of an abort that comes before its prepare, which is then refused. */
