@@ -92,6 +92,7 @@ t.test('a member whose files were damaged is whole again', async t => {
   from = node.log.length
   node.start()
   await node.logged(/neither votes nor answers.*kvorum member replace [0-9a-f]+ --endpoints=URL/, from)
+  await node.logged(/answering clients/, from)
   t.equal((await node.get('/health')).status, 503)
   await client.put('later', 'value')
   // The one that is removed ends, and with it whatever is asked of it.
