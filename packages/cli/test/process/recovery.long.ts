@@ -107,6 +107,7 @@ t.test('two clusters that are wired together by mistake stay two', async t => {
   const stranger = await cluster.sibling(cluster.nodes[0]!, 'stranger', ['--initial-cluster-token=another'])
   stranger.start()
   await stranger.logged(/belongs to another cluster/)
+  await stranger.logged(/answering clients/)
   t.equal((await stranger.get('/health')).status, 503, 'the stranger stays up, and has no leader')
   const client = new KvorumClient({ endpoints: cluster.endpoints })
   t.teardown(() => client.close())
