@@ -85,8 +85,8 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const { schedule, plan } = cluster
   const watchers = new Watchers(cluster)
   const access = new AccessWorkload(cluster)
-  const operator = new MembersOperator(cluster)
   const splitter = new Splitter(cluster)
+  const operator = new MembersOperator(cluster, splitter)
   const merger = new Merger(cluster)
   const mover = new Mover(cluster)
   const upgrader = new Upgrader(cluster)

@@ -212,9 +212,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/members/membershipDuty.js',
     text: 'isSplitUndecided(group) || ',
     replacement: '',
-    profile: 'sessions',
-    draw: 11,
-    seeds: [22],
+    profile: 'pairs',
+    seeds: [9],
   },
   {
     id: 'M65',

@@ -17,8 +17,19 @@ import { urlOf } from '../node/addresses.js'
 import { stationOf } from '../node/nodeConfig.js'
 import type { SimNode } from '../node/simNode.js'
 import { Client, type Outcome } from '../workloads/client.js'
+import type { Splitter } from './splitter.js'
 
-type Step = 'add' | 'learner' | 'promote' | 'remove' | 'update' | 'moveLeader' | 'replace' | 'return' | 'away'
+type Step =
+  | 'add'
+  | 'learner'
+  | 'promote'
+  | 'remove'
+  | 'update'
+  | 'moveLeader'
+  | 'replace'
+  | 'return'
+  | 'away'
+  | 'splitAndRemove'
 
 const STEPS: readonly Step[] = [
   'add',
@@ -50,24 +61,27 @@ const FOLLOW_EVERY = 200 * MILLISECOND
 export class MembersOperator {
   readonly #cluster: Cluster
   readonly #random: Random
+  readonly #splitter: Splitter
   /** Removals whose end is not known, of each member: it may have been asked for more than once. */
   readonly #doubtful = new Map<NodeId, number>()
   readonly #refused = new Set<NodeId>()
   #stopped = false
   #moves = 0
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, splitter: Splitter) {
+    this.#splitter = splitter
     this.#cluster = cluster
     this.#random = cluster.random.stream('members operator')
   }
 
   start(): void {
     const { every } = this.#cluster.plan.swarm.faults.membership
+    const { pairs } = this.#cluster.plan.swarm.cluster
     if (every === 0) return
     const next = (): void => {
       this.#cluster.schedule.after(this.#random.exponential(every) + 1, 'operator', () => {
         if (this.#stopped) return
-        const times = this.#random.chance(0.25) ? this.#random.int(2, 3) : 1
+        const times = this.#random.chance(0.25) && pairs !== true ? this.#random.int(2, 3) : 1
         for (let i = 0; i < times; i++) this.#act(this.#choose())
         next()
       })
@@ -105,6 +119,8 @@ export class MembersOperator {
 
   #choose(): Step {
     const voters = this.#voters().length
+    if (this.#cluster.plan.swarm.cluster.pairs === true)
+      return this.#latest.members.length < 2 ? 'add' : 'splitAndRemove'
     if (voters < 3 && this.#random.chance(0.7)) return 'add'
     if (voters >= VOTERS_MAX) return 'remove'
     return this.#random.pick(this.#isPlaced ? STEPS_WHERE_PLACED : STEPS)
@@ -122,6 +138,9 @@ export class MembersOperator {
         return
       case 'remove':
         this.#remove(this.#someMember())
+        return
+      case 'splitAndRemove':
+        this.#splitAndRemove()
         return
       case 'update':
         this.#update()
@@ -166,8 +185,14 @@ export class MembersOperator {
   }
 
   #ask(request: ClientRequest, done: (outcome: Outcome) => void): void {
-    const { nodes } = this.#cluster
-    new Client(this.#cluster, this.#random.stream(`asks ${++this.#asked}`), nodes).ask(request, done)
+    this.#newClient().ask(request, done)
+  }
+
+  #newClient(): Client {
+    const { nodes, plan } = this.#cluster
+    const running = nodes.filter(({ status }) => status === 'up')
+    const asked = plan.swarm.cluster.pairs === true && running.length > 0 ? running : nodes
+    return new Client(this.#cluster, this.#random.stream(`asks ${++this.#asked}`), asked)
   }
 
   #asked = 0
@@ -239,6 +264,16 @@ export class MembersOperator {
     if (!member || healthy.length * 2 <= left.length || (wiped && this.#isHealthy(node))) return
     if (!this.#shardsGoOnWithout(node)) return
     this.#removeFor(node, () => undefined)
+  }
+
+  /** The leader of the shard learns of both within a round trip or two. It waits until both vote. */
+  #splitAndRemove(): void {
+    const { dataGroups } = this.#cluster
+    const config = this.#cluster.leaderOf(dataGroups[0]!)?.state?.groups.get(dataGroups[0]!)?.raft?.config
+    if (config === undefined || config.voters.length < 2) return
+    this.#splitter.split(() => undefined, this.#newClient())
+    const { delayMean } = this.#cluster.plan.swarm.faults.links
+    this.#later(4 * delayMean, () => this.#remove(this.#someMember()))
   }
 
   /** By wherever anybody takes their replicas to be wanted: the balancer mends nothing that has no majority. */

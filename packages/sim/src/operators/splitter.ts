@@ -31,18 +31,18 @@ export class Splitter {
     const { schedule, plan } = this.#cluster
     schedule.after(this.#client.random.exponential(plan.swarm.cluster.splitEvery), 'split', () => {
       if (this.#stopped) return
-      if (this.#cluster.observer.truths.shards.length >= SHARDS_MAX) this.#next()
-      else this.#split()
+      this.split(() => this.#next())
     })
   }
 
-  #split(): void {
-    const { coverage } = this.#cluster
-    const { random } = this.#client
+  split(done: () => void, client: Client = this.#client): void {
+    const { coverage, observer } = this.#cluster
+    if (observer.truths.shards.length >= SHARDS_MAX) return done()
+    const { random } = client
     const command = encodeMetaCommand({ kind: 'splitShard', at: utf8(this.#key(random)), group: null })
-    this.#client.ask({ kind: 'meta', command }, outcome => {
+    client.ask({ kind: 'meta', command }, outcome => {
       coverage.mark(`split ${outcome.kind === 'fail' ? outcome.code : outcome.kind}`)
-      this.#next()
+      done()
     })
   }
 

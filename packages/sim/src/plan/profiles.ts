@@ -5,6 +5,7 @@ import {
   withBrokenClocks,
   withBrokenDisks,
   withMerges,
+  withPairs,
   withUpgrades,
   type ShardFaults,
 } from './shardFaults.js'
@@ -50,6 +51,7 @@ export type ProfileName =
   | 'shardClocks'
   | 'shardUpgrades'
   | 'merges'
+  | 'pairs'
   | 'stalls'
   | 'overload'
 
@@ -293,6 +295,8 @@ export function applyProfile(
       return sharded(withBrokenClocks)
     case 'merges':
       return sharded(withMerges, ['shards', 'moves', 'sessions'])
+    case 'pairs':
+      return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
       return sharded(withUpgrades)
     case 'links':
@@ -470,4 +474,5 @@ export const PROFILES: readonly ProfileName[] = [
   'stalls',
   'overload',
   'merges',
+  'pairs',
 ]

@@ -99,3 +99,15 @@ export const withMerges: ShardFaults = (base, random) => {
     faults: { ...faults, crash: { ...faults.crash, every: faults.crash.every * 2 } },
   }
 }
+
+/** Of two members, whose votes are both needed, one leaves just as a shard is split; then another comes. */
+export const withPairs: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = lighten(base, random)
+  const splits = { splitEvery: 10 * SECOND, dense: false, splitBytes: 0, busyRequests: 0 }
+  return {
+    ...base,
+    cluster: { ...cluster, ...splits, nodes: 2, pairs: true },
+    workload: { ...workload, rate: Math.min(5, workload.rate), safetyTime: 10 * SECOND },
+    faults: { ...faults, membership: { every: SECOND / 2, lastsMax: SECOND } },
+  }
+}

@@ -57,6 +57,8 @@ export interface ClusterOptions {
   readonly splitEvery: Micros
   /** Mean time between two merges that are asked for; absent: none is. */
   readonly mergeEvery?: Micros
+  /** The cluster goes back and forth between two members and one, and each removal comes with a split. */
+  readonly pairs?: boolean
   /** A shard with more bytes is split by itself; 0: none is, and none for its load either. */
   readonly splitBytes: number
   /** A shard with so many requests in half a second, and far more than the others, is split by itself; 0: none is. */

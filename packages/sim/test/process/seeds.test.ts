@@ -39,6 +39,7 @@ t.test('seeds of every profile', async t => {
     ['shardDisks', 1],
     ['overload', 1],
     ['merges', 2],
+    ['pairs', 1],
   ] as const
   for (const [profile, seeds] of runs) {
     const { status, lines } = sim('--profile', profile, '--seeds', String(seeds), '--from', '1')
