@@ -33,6 +33,7 @@ import {
   type LogStore,
   type OpenedLog,
   syncDirectory,
+  markDamaged,
 } from '@kvorum/storage'
 import { openDataKeys, type DataKeys } from '../encryption/dataKeys.js'
 import { ENCRYPTED_LEVEL, encryptLog } from '../encryption/encryptLog.js'
@@ -53,7 +54,7 @@ import { findPlace, type Place } from './place.js'
 import { fileSystemOf, roomNeedsOf, type FileSystem } from './roomNeeds.js'
 import { scrub } from './scrubbing.js'
 import { appendWithReserve, writeWithReserve } from './startRoom.js'
-import { markDamaged, openState, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
+import { openState, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
 import { storePort } from './storePort.js'
 import { Questions } from './questions.js'
 import { StoreReserve } from './storeReserve.js'
@@ -187,7 +188,7 @@ async function startRuntime(
   let deadMembers: DeadMembers | undefined
   let damage: string | null = null
   const damaged = (problem: string): void => {
-    if (damage === null) markDamaged(places)
+    if (damage === null) markDamaged(places.state)
     damage ??= `The state store is damaged: ${problem}`
   }
   const peers = new Map(

@@ -1,4 +1,4 @@
-import { closeSync, existsSync, fsyncSync, openSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { LIMITS, type KvNode } from '@kvorum/model'
@@ -7,6 +7,7 @@ import {
   EncryptedEngine,
   EngineError,
   findDamagedTable,
+  isMarkedDamaged,
   LevelEngine,
   RESERVE_FILE,
   syncDirectory,
@@ -49,8 +50,6 @@ export const statePlaces = (store: string): StatePlaces => ({
   times: join(store, 'state-rebuilt'),
 })
 
-const MARK = 'DAMAGED'
-
 /** `lastStart`: the newest start that the log knows of. */
 export async function openState(
   places: StatePlaces,
@@ -61,7 +60,7 @@ export async function openState(
   lastStart = 0,
 ): Promise<StateEngine> {
   let problem = 'found before this start'
-  if (!existsSync(join(places.state, MARK))) {
+  if (!isMarkedDamaged(places.state)) {
     try {
       const engine = await openReadable(places, options, encryption, lastStart)
       tellOfCut(engine, logger)
@@ -137,20 +136,6 @@ export function isDamage(error: unknown): boolean {
 export function firstCause(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   return error.cause === undefined ? error.message : firstCause(error.cause)
-}
-
-/** From now on no start opens it. At once: the process may end with the read that found the damage. */
-export function markDamaged({ state }: StatePlaces): void {
-  for (const [path, flags] of [
-    [join(state, MARK), 'w'],
-    [state, 'r'],
-  ] as const) {
-    // Windows has no handles of directories.
-    if (path === state && process.platform === 'win32') continue
-    const file = openSync(path, flags)
-    fsyncSync(file)
-    closeSync(file)
-  }
 }
 
 /** Where one is aside already, no replica has been whole since: it has more than what was begun after it, and stays. */

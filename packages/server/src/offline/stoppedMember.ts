@@ -2,7 +2,14 @@ import { constants } from 'node:fs'
 import { access, cp, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
-import { EncryptedEngine, EngineError, findDamagedTable, LevelEngine, type Engine } from '@kvorum/storage'
+import {
+  EncryptedEngine,
+  EngineError,
+  findDamagedTable,
+  isMarkedDamaged,
+  LevelEngine,
+  type Engine,
+} from '@kvorum/storage'
 import { SnapshotError } from '../snapshot/sourceFile.js'
 import { openStoredLog, storeIn, type StoredLog } from './storedLog.js'
 
@@ -59,6 +66,7 @@ async function openMember(
     await cp(state, copy, { recursive: true, dereference: true, mode: constants.COPYFILE_FICLONE, filter })
     const damage = await findDamagedTable(copy)
     if (damage !== null) throw damage
+    if (isMarkedDamaged(copy)) throw new EngineError('corrupt', 'the member found this while it was running')
     const level = await LevelEngine.open(copy)
     opened.push(level)
     if (!(await EncryptedEngine.isIn(level))) return level

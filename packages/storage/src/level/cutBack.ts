@@ -1,8 +1,9 @@
 import { copyFile, readFile, rename, unlink } from 'node:fs/promises'
 import { syncDirectory } from '../syncDirectory.js'
 import { MARK_KEY, decodeMark, type Mark } from './mark.js'
-import { cutFile, isMissing, logNumbers, logPath, oldestNeededLog } from './files.js'
+import { cutFile, isMissing, logNumbers, logPath } from './files.js'
 import { findGap, type Gap, type LoggedBatch } from './gap.js'
+import { oldestNeededLog } from './manifest.js'
 import { levelRecords } from './records.js'
 
 /** What a state store lost when its machine stopped: these writes were behind a gap, and are not replayed. */

@@ -1,11 +1,12 @@
 import { ClassicLevel } from 'classic-level'
-import type { KeyRange, StoreAnswer, StoreNeed, StorePage, StoreWrite } from '@kvorum/model'
+import type { KeyRange, Millis, StoreAnswer, StoreNeed, StorePage, StoreWrite } from '@kvorum/model'
 import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
 import { cutBack, type CutBatches } from './cutBack.js'
 import { LevelLogs } from './levelLogs.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { readPage, type Database, type Snapshot } from './page.js'
+import { TableGuard } from './tableGuard.js'
 import { cutTornManifest } from './tornManifest.js'
 
 /** LevelDB lets nobody begin to read from a snapshot that is being closed; so it is closed after its last reader. */
@@ -20,11 +21,14 @@ export interface LevelOptions {
   readonly cacheBytes: number
   /** Bytes written before they become a sorted table, at most. */
   readonly writeBufferBytes: number
+  /** Monotonic. Tells when a block of a table has to be verified again. */
+  readonly clock: () => Millis
 }
 
 export const LEVEL_OPTIONS: LevelOptions = {
   cacheBytes: 16 * 1024 * 1024,
   writeBufferBytes: 40 * 1024 * 1024,
+  clock: () => performance.now(),
 }
 
 /**
@@ -49,6 +53,7 @@ export class LevelEngine implements StateEngine {
   readonly found: FoundStore
   readonly #db: Database
   readonly #logs: LevelLogs
+  readonly #guard: TableGuard
   /** The first write of every batch. */
   #mark: Uint8Array
   readonly #views = new Map<ViewId, View>()
@@ -60,7 +65,8 @@ export class LevelEngine implements StateEngine {
   /** Fetches and closing snapshots. */
   readonly #working = new Set<Promise<unknown>>()
 
-  private constructor(db: Database, logs: LevelLogs, found: FoundStore) {
+  private constructor(db: Database, logs: LevelLogs, guard: TableGuard, found: FoundStore) {
+    this.#guard = guard
     this.#logs = logs
     this.#db = db
     this.found = found
@@ -85,7 +91,7 @@ export class LevelEngine implements StateEngine {
 
   static async #open(
     location: string,
-    { cacheBytes, writeBufferBytes }: LevelOptions,
+    { cacheBytes, writeBufferBytes, clock }: LevelOptions,
     cut: CutBatches | null,
   ): Promise<LevelEngine> {
     const db: Database = new ClassicLevel<Uint8Array, Uint8Array>(location, {
@@ -105,7 +111,7 @@ export class LevelEngine implements StateEngine {
         .write({ sync: true })
       const logs = new LevelLogs(location)
       await logs.sync()
-      return new LevelEngine(db, logs, { cut, lastStart })
+      return new LevelEngine(db, logs, new TableGuard(location, clock), { cut, lastStart })
     } catch (error) {
       await db.close()
       throw error
@@ -133,6 +139,7 @@ export class LevelEngine implements StateEngine {
 
   /** Handing rows to LevelDB takes this thread's time: a large batch is handed over in slices. */
   async #write(writes: Iterable<StoreWrite>, sync: boolean): Promise<void> {
+    this.#guard.prepare()
     const batch = this.#db.batch().put(MARK_KEY, this.#mark)
     let rows = 0
     for (const { key, value } of writes) {
@@ -153,7 +160,7 @@ export class LevelEngine implements StateEngine {
       this.#assertOpen()
       from = view === undefined ? newView(this.#db.snapshot(), true) : this.#viewOf(view)
     } catch (error) {
-      return Promise.reject(error instanceof EngineError ? error : ioError('read', error))
+      return Promise.reject(ioError('read', error))
     }
     from.readers++
     const done = this.#answer(need, from.snapshot).finally(() => {
@@ -168,6 +175,7 @@ export class LevelEngine implements StateEngine {
     if (need.scans.length > 0 || need.gets.length > GETS_NOW_MAX) return null
     this.#assertOpen()
     try {
+      this.#guard.verifyNow(need.gets)
       return { values: need.gets.map(key => this.#db.getSync(key) ?? null), pages: [] }
     } catch (error) {
       throw ioError('read', error)
@@ -205,7 +213,11 @@ export class LevelEngine implements StateEngine {
     for (const view of this.#views.keys()) this.closeView(view)
     while (this.#working.size > 0) await Promise.allSettled(this.#working)
     await this.#logs.close()
-    await this.#db.close()
+    try {
+      await this.#db.close()
+    } finally {
+      await this.#guard.close()
+    }
   }
 
   /** Whoever closes waits for it; nobody else does. */
@@ -218,12 +230,14 @@ export class LevelEngine implements StateEngine {
 
   async #answer(need: StoreNeed, snapshot: Snapshot): Promise<StoreAnswer> {
     try {
+      this.#guard.prepare()
       const values = need.gets.length === 0 ? [] : await this.#db.getMany([...need.gets], { snapshot })
       const pages: StorePage[] = []
       for (const scan of need.scans) pages.push(await readPage(this.#db, scan, snapshot))
+      await this.#guard.verify(need, pages)
       return { values: values.map(value => value ?? null), pages }
     } catch (error) {
-      throw error instanceof EngineError ? error : ioError('read', error)
+      throw ioError('read', error)
     }
   }
 
@@ -248,7 +262,9 @@ const reasonOf = (error: unknown): string => {
 }
 
 const ioError = (what: 'written' | 'read', error: unknown): EngineError =>
-  new EngineError('io', `The state store could not be ${what} (${reasonOf(error)}).`, { cause: error })
+  error instanceof EngineError
+    ? error
+    : new EngineError('io', `The state store could not be ${what} (${reasonOf(error)}).`, { cause: error })
 
 function openError(location: string, error: unknown): EngineError {
   const reason = reasonOf(error)

@@ -15,7 +15,7 @@ export interface LevelRecord {
   readonly payload: Uint8Array
 }
 
-const BLOCK_BYTES = 32 * 1024
+export const RECORD_BLOCK_BYTES = 32 * 1024
 const HEADER_BYTES = 7
 const WHOLE = 1
 const FIRST = 2
@@ -27,7 +27,7 @@ export function* levelRecords(file: Uint8Array): Generator<LevelRecord, void, vo
   let start = 0
   let at = 0
   while (at < file.length) {
-    const blockEnd = at - (at % BLOCK_BYTES) + BLOCK_BYTES
+    const blockEnd = at - (at % RECORD_BLOCK_BYTES) + RECORD_BLOCK_BYTES
     if (blockEnd - at < HEADER_BYTES) {
       at = blockEnd
       continue

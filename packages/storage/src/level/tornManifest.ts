@@ -1,4 +1,5 @@
-import { cutFile, readManifest } from './files.js'
+import { cutFile } from './files.js'
+import { readManifest } from './manifest.js'
 import { levelRecords } from './records.js'
 
 const SECTOR_BYTES = 512

@@ -1,0 +1,104 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ByteReader, MalformedError } from '@kvorum/model'
+import { isMissing } from './files.js'
+import { levelRecords } from './records.js'
+import { untagged, type KeyText } from './tableFormat.js'
+
+/** What LevelDB's manifest, the list of changes to its files, says about a table. */
+export interface ListedTable {
+  readonly name: string
+  readonly size: number
+  readonly first: KeyText
+  readonly last: KeyText
+}
+
+/** The oldest log that LevelDB still needs, by its manifest. Null: there is no manifest that can be read. */
+export async function oldestNeededLog(location: string): Promise<number | null> {
+  return (await manifestFields(location)).findLast(({ field }) => field === LOG_NUMBER)?.numbers[0] ?? null
+}
+
+/** Names of the tables that belong to the store. Others are half written, or about to be removed. */
+export async function liveTables(location: string): Promise<string[]> {
+  const tables = new Map<number, ListedTable>()
+  updateTables(tables, await manifestFields(location))
+  return [...tables.values()].map(({ name }) => name)
+}
+
+export function updateTables(tables: Map<number, ListedTable>, fields: Iterable<Field>): void {
+  for (const { field, numbers, texts } of fields) {
+    if (field === TABLE_REMOVED) tables.delete(numbers[1]!)
+    if (field !== TABLE_ADDED) continue
+    const name = `${String(numbers[1]).padStart(6, '0')}.ldb`
+    tables.set(numbers[1]!, {
+      name,
+      size: numbers[2]!,
+      first: untagged(texts[0]!),
+      last: untagged(texts[1]!),
+    })
+  }
+}
+
+/** Of all its changes, in their order; none where it cannot be read. */
+async function manifestFields(location: string): Promise<Field[]> {
+  const found = await readManifest(location)
+  if (found === null) return []
+  try {
+    return [...levelRecords(found.manifest)].flatMap(({ payload }) => [...fieldsIn(payload)])
+  } catch (error) {
+    if (error instanceof MalformedError) return []
+    throw error
+  }
+}
+
+/** Null: there is none. */
+export async function readManifest(
+  location: string,
+): Promise<{ readonly path: string; readonly manifest: Buffer } | null> {
+  try {
+    const name = (await readFile(join(location, 'CURRENT'), 'utf8')).trim()
+    if (!/^MANIFEST-\d+$/.test(name)) return null
+    const path = join(location, name)
+    return { path, manifest: await readFile(path) }
+  } catch (error) {
+    if (isMissing(error)) return null
+    throw error
+  }
+}
+
+/** The fields of a change to LevelDB's list of files, by their numbers. */
+const LOG_NUMBER = 2
+const TABLE_REMOVED = 6
+const TABLE_ADDED = 7
+const FIELDS: Readonly<Record<number, readonly ('number' | 'text')[]>> = {
+  1: ['text'],
+  [LOG_NUMBER]: ['number'],
+  3: ['number'],
+  4: ['number'],
+  5: ['number', 'text'],
+  [TABLE_REMOVED]: ['number', 'number'],
+  [TABLE_ADDED]: ['number', 'number', 'number', 'text', 'text'],
+  9: ['number'],
+}
+
+interface Field {
+  readonly field: number
+  readonly numbers: readonly number[]
+  readonly texts: readonly Uint8Array[]
+}
+
+export function* fieldsIn(change: Uint8Array): Generator<Field, void, undefined> {
+  const input = new ByteReader(change)
+  while (input.remaining > 0) {
+    const field = input.varint()
+    const parts = FIELDS[field]
+    if (parts === undefined) throw new MalformedError(`unknown manifest field ${field}`)
+    const numbers: number[] = []
+    const texts: Uint8Array[] = []
+    for (const part of parts) {
+      if (part === 'text') texts.push(input.bytes())
+      else numbers.push(input.varint())
+    }
+    yield { field, numbers, texts }
+  }
+}

@@ -1,0 +1,117 @@
+import { closeSync, openSync, readSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Millis } from '@kvorum/model'
+import type { ListedTable } from './manifest.js'
+import {
+  blocksIn,
+  verifyBlock,
+  verifyIndexes,
+  type DataBlock,
+  type KeyText,
+  type TableBytes,
+} from './tableFormat.js'
+import { damageTo } from './tables.js'
+
+/**
+ * What was written or verified this recently is not verified again. It is still in the memory of the operating system, where
+ * LevelDB reads it, and what happens on the disk meanwhile does not reach it.
+ */
+export const TRUST_MS = 10_000
+
+/** Keys from one to another, both included. */
+export interface Span {
+  readonly from: KeyText
+  readonly to: KeyText
+  /** How many blocks on either side are read as well: an iterator looks at one key more than it returns. */
+  readonly margin: 0 | 1
+}
+
+/** A data block that has to be verified. */
+export interface Due {
+  readonly table: OpenTable
+  readonly block: number
+}
+
+const scratch = Buffer.allocUnsafeSlow(256 * 1024)
+
+/** One table, and when its parts were verified. It can still be read after LevelDB has removed it. */
+export class OpenTable implements TableBytes {
+  readonly size: number
+  readonly first: KeyText
+  readonly last: KeyText
+  readonly #name: string
+  readonly #writtenAt: Millis
+  #file: number | null
+  #indexesVerifiedAt: Millis = -Infinity
+  /** Both are empty until the index is first needed. */
+  #blocks: readonly DataBlock[] = []
+  #verifiedAt = new Float64Array(0)
+
+  constructor(location: string, { name, size, first, last }: ListedTable, writtenAt: Millis) {
+    this.size = size
+    this.first = first
+    this.last = last
+    this.#name = name
+    this.#writtenAt = writtenAt
+    this.#file = openSync(join(location, name), 'r')
+  }
+
+  /** Adds its blocks for these keys to `due`, unless they are trusted. Throws EngineError if an index is damaged. */
+  findDue({ from, to, margin }: Span, now: Millis, due: Due[]): void {
+    if (now - this.#writtenAt < TRUST_MS) return
+    if (now - this.#indexesVerifiedAt >= TRUST_MS) this.#verifyIndexes(now)
+    const blocks = this.#blocks
+    const first = firstWhere(blocks, ({ bound }) => bound >= from)
+    let last = first
+    while (last < blocks.length && blocks[last]!.bound <= to) last++
+    last = Math.min(last + margin, blocks.length - 1)
+    for (let block = Math.max(0, first - margin); block <= last; block++)
+      if (now - this.#verifiedAt[block]! >= TRUST_MS) due.push({ table: this, block })
+  }
+
+  /** Throws EngineError. A table is closed only after all of it has been verified, or with its store. */
+  verify(block: number, now: Millis): void {
+    if (this.#file === null || now - this.#verifiedAt[block]! < TRUST_MS) return
+    try {
+      verifyBlock(this, this.#blocks[block]!)
+    } catch (error) {
+      throw damageTo(this.#name, error)
+    }
+    this.#verifiedAt[block] = now
+  }
+
+  read(start: number, length: number): Buffer {
+    const bytes = length <= scratch.length ? scratch : Buffer.allocUnsafeSlow(length)
+    return bytes.subarray(0, readSync(this.#file!, bytes, 0, length, start))
+  }
+
+  close(): void {
+    if (this.#file !== null) closeSync(this.#file)
+    this.#file = null
+  }
+
+  #verifyIndexes(now: Millis): void {
+    try {
+      const index = verifyIndexes(this)
+      if (this.#blocks.length === 0) {
+        this.#blocks = blocksIn(index)
+        this.#verifiedAt = new Float64Array(this.#blocks.length).fill(-Infinity)
+      }
+    } catch (error) {
+      throw damageTo(this.#name, error)
+    }
+    this.#indexesVerifiedAt = now
+  }
+}
+
+/** Of items for which `holds` is first false and then true. Their number if it is never true. */
+export function firstWhere<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
+  let low = 0
+  let high = items.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (holds(items[middle]!)) high = middle
+    else low = middle + 1
+  }
+  return low
+}

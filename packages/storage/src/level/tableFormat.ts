@@ -1,0 +1,89 @@
+import { uncompress } from 'snappyjs'
+import { ByteReader, MalformedError } from '@kvorum/model'
+import { crc32c } from '../bbolt/castagnoli.js'
+import { unmask } from './records.js'
+
+/**
+ * LevelDB writes a checksum behind each block of a table, but cannot be told from Node.js to verify them. The checksums of rows
+ * do not make up for that: damage to a key, an index or a filter hides a row, or brings an older one back.
+ *
+ *     data blocks ...   filter block   index of the filters   index of the data   footer: where the two indexes are
+ *     each block:  bytes   compression (1)   checksum (4)
+ */
+export interface Block {
+  readonly start: number
+  readonly length: number
+}
+
+/** A key with one character for each byte, so that `<` orders keys as LevelDB does. */
+export type KeyText = string
+
+export interface DataBlock extends Block {
+  /** No key of this block comes after it, and none of the next block before it. */
+  readonly bound: KeyText
+}
+
+/** The bytes of one table. What `read` returns may be shorter than asked for, and is valid until the next call. */
+export interface TableBytes {
+  readonly size: number
+  read(start: number, length: number): Buffer
+}
+
+const FOOTER_BYTES = 48
+const TRAILER_BYTES = 5
+const MAGIC = 0xdb47_7524_8b80_fb57n
+const SNAPPY = 1
+/** LevelDB ends each key with the number and the kind of its write. */
+const KEY_TAG_BYTES = 8
+
+/** Blocks that are verified between two rounds of the event loop: about a millisecond. */
+export const SLICE_BLOCKS = 64
+
+export const keyText = (key: Uint8Array): KeyText =>
+  (Buffer.isBuffer(key) ? key : Buffer.from(key.buffer, key.byteOffset, key.length)).toString('latin1')
+
+export const untagged = (key: Uint8Array): KeyText => keyText(key.subarray(0, -KEY_TAG_BYTES))
+
+/** Verifies all that leads to the data blocks, and returns their index as it is stored. Throws MalformedError. */
+export function verifyIndexes(table: TableBytes): Buffer {
+  const footer = table.read(Math.max(0, table.size - FOOTER_BYTES), FOOTER_BYTES)
+  if (footer.length < FOOTER_BYTES || footer.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC)
+    throw new MalformedError('the end of the file is missing or changed')
+  const input = new ByteReader(footer)
+  const [filters, data] = [readBlock(input), readBlock(input)]
+  for (const filter of blocksIn(verifyBlock(table, filters))) verifyBlock(table, filter)
+  return verifyBlock(table, data)
+}
+
+/** Returns its bytes, followed by the one that says how they are compressed. Throws MalformedError. */
+export function verifyBlock(table: TableBytes, { start, length }: Block): Buffer {
+  const whole = length + TRAILER_BYTES
+  const bytes = start + whole <= table.size ? table.read(start, whole) : Buffer.of()
+  const stored = bytes.subarray(0, length + 1)
+  if (bytes.length < whole || crc32c(stored) !== unmask(bytes.readUInt32LE(length + 1)))
+    throw new MalformedError(`the block at byte ${start} does not match its checksum`)
+  return stored
+}
+
+/**
+ * An index has entries, then offsets (4 each), and their number (4). An entry has three lengths (of what its key shares with
+ * the one before, of the rest of the key, of the value), that rest, and a block.
+ */
+export function blocksIn(stored: Buffer): DataBlock[] {
+  const index = stored.at(-1) === SNAPPY ? uncompress(stored.subarray(0, -1)) : stored.subarray(0, -1)
+  const entries = index.subarray(0, -4 * (index.readUInt32LE(index.length - 4) + 1))
+  const input = new ByteReader(entries)
+  const blocks: DataBlock[] = []
+  let key: Buffer = Buffer.of()
+  while (input.remaining > 0) {
+    const [shared, restBytes] = [input.varint(), input.varint(), input.varint()]
+    const restAt = entries.length - input.remaining
+    const rest = entries.subarray(restAt, restAt + restBytes)
+    key = shared === 0 ? rest : Buffer.concat([key.subarray(0, shared), rest])
+    for (let skipped = 0; skipped < restBytes; skipped++) input.u8()
+    blocks.push({ start: input.varint(), length: input.varint(), bound: untagged(key) })
+  }
+  return blocks
+}
+
+const readBlock = (input: ByteReader): Block => ({ start: input.varint(), length: input.varint() })

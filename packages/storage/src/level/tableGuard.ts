@@ -1,0 +1,195 @@
+import { setImmediate as nextRound } from 'node:timers/promises'
+import type { Millis, StoreNeed, StorePage, StoreScan } from '@kvorum/model'
+import { EngineError } from '../engine.js'
+import { markDamaged } from './damageMark.js'
+import { isMissing } from './files.js'
+import { ManifestTail } from './manifestTail.js'
+import { firstWhere, OpenTable, type Due, type Span } from './openTable.js'
+import { keyText, SLICE_BLOCKS } from './tableFormat.js'
+
+/** Far less than a new table is trusted, so that each is known before it has to be verified. */
+const LOOK_EVERY_MS = 1_000
+
+/**
+ * Verifies the checksums that LevelDB does not: before an answer is given, those of all blocks that could hold its rows.
+ *
+ * LevelDB would also copy damage into a new table, with a good checksum. So a table that it has removed counts for every
+ * answer until all of it has been verified. Once damage is found, nothing more is answered.
+ */
+export class TableGuard {
+  readonly #location: string
+  readonly #clock: () => Millis
+  readonly #manifest: ManifestTail
+  readonly #timer: NodeJS.Timeout
+  readonly #live = new Map<number, OpenTable>()
+  readonly #removed = new Set<OpenTable>()
+  /** The live and the removed ones, in lists that are sorted and do not overlap. */
+  #runs: readonly (readonly OpenTable[])[] = []
+  #lookedAt: Millis = -Infinity
+  /** The manifest has changes that `#live` has not. */
+  #isBehind = false
+  #clearing: Promise<void> | null = null
+  #damage: EngineError | null = null
+
+  /** Of a store that is open. */
+  constructor(location: string, clock: () => Millis) {
+    this.#location = location
+    this.#clock = clock
+    this.#manifest = new ManifestTail(location)
+    this.#timer = setInterval(() => this.#lookIfPossible(), LOOK_EVERY_MS).unref()
+  }
+
+  /** To be called before LevelDB is used, which may make it merge tables. Throws the damage that has been found. */
+  prepare(): Millis {
+    if (this.#damage !== null) throw this.#damage
+    const now = this.#clock()
+    if (now - this.#lookedAt >= LOOK_EVERY_MS) this.#look(now)
+    return now
+  }
+
+  /** For a few keys, at once. Throws. */
+  verifyNow(keys: readonly Uint8Array[]): void {
+    const now = this.prepare()
+    if (this.#runs.length === 0) return
+    try {
+      const due: Due[] = []
+      for (const key of keys) this.#findDue(spanOfKey(key), now, due)
+      for (const { table, block } of due) table.verify(block, now)
+    } catch (error) {
+      throw this.#remember(error)
+    }
+  }
+
+  /** After LevelDB has answered `need` with these pages. */
+  async verify({ gets, scans }: StoreNeed, pages: readonly StorePage[]): Promise<void> {
+    const now = this.prepare()
+    if (this.#runs.length === 0) return
+    try {
+      const due: Due[] = []
+      for (const key of gets) this.#findDue(spanOfKey(key), now, due)
+      for (const [at, scan] of scans.entries()) this.#findDue(spanOfPage(scan, pages[at]!), now, due)
+      if (due.length > 0) await verifyInSlices(due, now)
+    } catch (error) {
+      throw this.#remember(error)
+    }
+    // It may have been found in a removed table, which was closed meanwhile.
+    if (this.#damage !== null) throw this.#damage
+  }
+
+  /** After LevelDB is closed: it may have merged tables to the last. */
+  async close(): Promise<void> {
+    clearInterval(this.#timer)
+    this.#lookIfPossible()
+    await this.#clearing
+    for (const table of [...this.#live.values(), ...this.#removed]) table.close()
+    this.#manifest.close()
+  }
+
+  #findDue(span: Span, now: Millis, due: Due[]): void {
+    const { from, to, margin } = span
+    for (const run of this.#runs) {
+      const first = firstWhere(run, ({ last }) => last >= from)
+      let end = first
+      while (end < run.length && run[end]!.first <= to) end++
+      end = Math.min(end + margin, run.length)
+      for (let at = Math.max(0, first - margin); at < end; at++) run[at]!.findDue(span, now, due)
+    }
+  }
+
+  #lookIfPossible(): void {
+    try {
+      this.#look(this.#clock())
+    } catch {
+      // The next read or write looks again, and fails.
+    }
+  }
+
+  #look(now: Millis): void {
+    if (this.#manifest.follow()) this.#isBehind = true
+    if (this.#isBehind) this.#catchUp()
+    this.#lookedAt = now
+    if (this.#removed.size > 0 && this.#damage === null)
+      this.#clearing ??= this.#clearRemoved().finally(() => (this.#clearing = null))
+  }
+
+  #catchUp(): void {
+    const { tables } = this.#manifest
+    for (const [number, table] of this.#live) {
+      if (tables.has(number)) continue
+      this.#live.delete(number)
+      this.#removed.add(table)
+    }
+    for (const [number, listed] of tables) {
+      try {
+        // One that is new was written after the last look.
+        if (!this.#live.has(number))
+          this.#live.set(number, new OpenTable(this.#location, listed, this.#lookedAt))
+      } catch (error) {
+        // It has just been merged, or LevelDB will miss it itself.
+        if (!isMissing(error)) throw error
+      }
+    }
+    this.#arrange()
+    this.#isBehind = false
+  }
+
+  async #clearRemoved(): Promise<void> {
+    try {
+      for (const table of this.#removed) {
+        const now = this.#clock()
+        const due: Due[] = []
+        table.findDue({ from: table.first, to: table.last, margin: 0 }, now, due)
+        await verifyInSlices(due, now)
+        if (due.length > 0) await nextRound()
+        this.#removed.delete(table)
+        this.#runs = this.#runs.map(run => (run.includes(table) ? run.filter(other => other !== table) : run))
+        table.close()
+      }
+      this.#arrange()
+    } catch (error) {
+      // After any other error the table stays, and is tried again at the next look.
+      this.#remember(error)
+    }
+  }
+
+  #arrange(): void {
+    const tables = [...this.#live.values(), ...this.#removed]
+    const runs: OpenTable[][] = []
+    for (const table of tables.sort((a, b) => (a.first < b.first ? -1 : 1))) {
+      const run = runs.find(others => others.at(-1)!.last < table.first)
+      if (run === undefined) runs.push([table])
+      else run.push(table)
+    }
+    this.#runs = runs
+  }
+
+  /** On disk as well: the damaged table may be gone by the next start. */
+  #remember(error: unknown): unknown {
+    if (this.#damage !== null || !(error instanceof EngineError)) return error
+    this.#damage = error
+    try {
+      markDamaged(this.#location)
+    } catch {
+      // Whoever uses the store next is told of the damage, and tries again.
+    }
+    return error
+  }
+}
+
+async function verifyInSlices(due: readonly Due[], now: Millis): Promise<void> {
+  for (const [count, { table, block }] of due.entries()) {
+    table.verify(block, now)
+    if ((count + 1) % SLICE_BLOCKS === 0) await nextRound()
+  }
+}
+
+function spanOfKey(key: Uint8Array): Span {
+  const text = keyText(key)
+  return { from: text, to: text, margin: 0 }
+}
+
+/** The keys of which a page says that it has them all. */
+function spanOfPage({ gte, lt, reverse }: StoreScan, { rows, more }: StorePage): Span {
+  const [from, to] = !more ? [gte, lt] : reverse ? [rows.at(-1)!.key, lt] : [gte, rows.at(-1)!.key]
+  return { from: keyText(from), to: keyText(to), margin: 1 }
+}
