@@ -103,6 +103,7 @@ t.test('wherever a table rots, no answer is wrong', async t => {
       const store = await storeWithTwoTables(t)
       const engine = await store.open()
       flip(store.newest, at, 0xff)
+      store.wait()
       const wrong = (): number =>
         rowsOf(2).findIndex((_, row) => !valueOf(row, 2).equals(engine.fetchNow(get(row))!.values[0]!))
       t.throws(wrong, DAMAGE)
@@ -135,6 +136,17 @@ t.test('such damage is also found if nobody reads before the store is closed', a
   hideRow(store, 300)
   await mergeNewest(store, engine)
   await engine.close()
+  t.ok(isMarkedDamaged(store.location))
+})
+
+t.test('and if LevelDB merges the table as soon as the store is opened', async t => {
+  const store = await storeWithTwoTables(t)
+  // Each opening makes a table of what was written before it. With the fourth, LevelDB begins to merge.
+  await (await store.open()).close()
+  hideRow(store, 300)
+  const engine = await store.open().catch(() => null)
+  if (engine !== null) await mergeNewest(store, engine)
+  await engine?.close()
   t.ok(isMarkedDamaged(store.location))
 })
 

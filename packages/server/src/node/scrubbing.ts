@@ -2,13 +2,14 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { findDamagedTable } from '@kvorum/storage'
 import type { Logger } from '../logging.js'
 
+const FIRST_AFTER_MS = 300_000
 const EVERY_MS = 3_600_000
 
 /** Verifies the tables of an open state store from time to time. Resolves to the damage, or to null once it is aborted. */
 export async function scrub(state: string, logger: Logger, signal: AbortSignal): Promise<string | null> {
-  while (!signal.aborted) {
+  for (let wait = FIRST_AFTER_MS; !signal.aborted; wait = EVERY_MS) {
     try {
-      await pause(EVERY_MS, undefined, { signal, ref: false })
+      await pause(wait, undefined, { signal, ref: false })
       const damage = await findDamagedTable(state, signal)
       if (damage !== null && !signal.aborted) return damage.message
     } catch (error) {

@@ -85,6 +85,9 @@ function tellOfCut({ found: { cut } }: StateEngine, logger: Logger): void {
   logger.warn({ ...cut }, `${what}: it is reset to its last complete state, and the log is applied again`)
 }
 
+/** A large store is not verified to its end before the member serves: reads verify what they use, and scrubbing.ts the rest. */
+const VERIFY_MS = 2_000
+
 /** What a start reads before there is a node that could say what it found. */
 async function openReadable(
   { state, reserves }: StatePlaces,
@@ -92,8 +95,8 @@ async function openReadable(
   encryption: StoreEncryption | null,
   lastStart: number,
 ): Promise<StateEngine> {
-  // Before LevelDB can merge it into a new table. It counts only once the lock has shown that the store is ours.
-  const damage = await findDamagedTable(state)
+  // It counts only once the lock has shown that the store is ours.
+  const damage = await findDamagedTable(state, AbortSignal.timeout(VERIFY_MS))
   const level = await openWithReserve(reserves, () => LevelEngine.open(state, options))
   const first = {
     gte: Buffer.of(),

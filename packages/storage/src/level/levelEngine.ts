@@ -77,7 +77,15 @@ export class LevelEngine implements StateEngine {
     const attempt = async (): Promise<LevelEngine> => {
       // First: a database begins to open as soon as it is made.
       const cut = await cutBack(location)
-      return LevelEngine.#open(location, { ...LEVEL_OPTIONS, ...options }, cut)
+      const all = { ...LEVEL_OPTIONS, ...options }
+      const guard = new TableGuard(location, all.clock)
+      try {
+        await guard.holdTables()
+        return await LevelEngine.#open(location, all, cut, guard)
+      } catch (error) {
+        await guard.close()
+        throw error
+      }
     }
     try {
       return await attempt().catch(async (error: unknown) => {
@@ -91,8 +99,9 @@ export class LevelEngine implements StateEngine {
 
   static async #open(
     location: string,
-    { cacheBytes, writeBufferBytes, clock }: LevelOptions,
+    { cacheBytes, writeBufferBytes }: LevelOptions,
     cut: CutBatches | null,
+    guard: TableGuard,
   ): Promise<LevelEngine> {
     const db: Database = new ClassicLevel<Uint8Array, Uint8Array>(location, {
       keyEncoding: 'view',
@@ -103,6 +112,8 @@ export class LevelEngine implements StateEngine {
     })
     await db.open()
     try {
+      guard.start()
+      guard.verifyNow([MARK_KEY])
       const mark = await db.get(MARK_KEY)
       const lastStart = mark === undefined ? null : (decodeMark(mark)?.start ?? null)
       await db
@@ -111,7 +122,7 @@ export class LevelEngine implements StateEngine {
         .write({ sync: true })
       const logs = new LevelLogs(location)
       await logs.sync()
-      return new LevelEngine(db, logs, new TableGuard(location, clock), { cut, lastStart })
+      return new LevelEngine(db, logs, guard, { cut, lastStart })
     } catch (error) {
       await db.close()
       throw error
@@ -267,6 +278,7 @@ const ioError = (what: 'written' | 'read', error: unknown): EngineError =>
     : new EngineError('io', `The state store could not be ${what} (${reasonOf(error)}).`, { cause: error })
 
 function openError(location: string, error: unknown): EngineError {
+  if (error instanceof EngineError) return error
   const reason = reasonOf(error)
   const cause = { cause: error }
   switch (reason) {

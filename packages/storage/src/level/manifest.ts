@@ -18,11 +18,11 @@ export async function oldestNeededLog(location: string): Promise<number | null> 
   return (await manifestFields(location)).findLast(({ field }) => field === LOG_NUMBER)?.numbers[0] ?? null
 }
 
-/** Names of the tables that belong to the store. Others are half written, or about to be removed. */
-export async function liveTables(location: string): Promise<string[]> {
+/** The tables that belong to the store, by their numbers. Others are half written, or about to be removed. */
+export async function liveTables(location: string): Promise<ReadonlyMap<number, ListedTable>> {
   const tables = new Map<number, ListedTable>()
   updateTables(tables, await manifestFields(location))
-  return [...tables.values()].map(({ name }) => name)
+  return tables
 }
 
 export function updateTables(tables: Map<number, ListedTable>, fields: Iterable<Field>): void {

@@ -3,6 +3,7 @@ import type { Millis, StoreNeed, StorePage, StoreScan } from '@kvorum/model'
 import { EngineError } from '../engine.js'
 import { markDamaged } from './damageMark.js'
 import { isMissing } from './files.js'
+import { liveTables, type ListedTable } from './manifest.js'
 import { ManifestTail } from './manifestTail.js'
 import { firstWhere, OpenTable, type Due, type Span } from './openTable.js'
 import { keyText, SLICE_BLOCKS } from './tableFormat.js'
@@ -19,8 +20,9 @@ const LOOK_EVERY_MS = 1_000
 export class TableGuard {
   readonly #location: string
   readonly #clock: () => Millis
-  readonly #manifest: ManifestTail
-  readonly #timer: NodeJS.Timeout
+  /** Null until the store is open. */
+  #manifest: ManifestTail | null = null
+  #timer: NodeJS.Timeout | undefined
   readonly #live = new Map<number, OpenTable>()
   readonly #removed = new Set<OpenTable>()
   /** The live and the removed ones, in lists that are sorted and do not overlap. */
@@ -31,11 +33,19 @@ export class TableGuard {
   #clearing: Promise<void> | null = null
   #damage: EngineError | null = null
 
-  /** Of a store that is open. */
   constructor(location: string, clock: () => Millis) {
     this.#location = location
     this.#clock = clock
-    this.#manifest = new ManifestTail(location)
+  }
+
+  /** Before LevelDB opens the store: it may merge tables at once. */
+  async holdTables(): Promise<void> {
+    this.#catchUp(await liveTables(this.#location))
+  }
+
+  /** When it is open, and has begun a new manifest. */
+  start(): void {
+    this.#manifest = new ManifestTail(this.#location)
     this.#timer = setInterval(() => this.#lookIfPossible(), LOOK_EVERY_MS).unref()
   }
 
@@ -82,7 +92,7 @@ export class TableGuard {
     this.#lookIfPossible()
     await this.#clearing
     for (const table of [...this.#live.values(), ...this.#removed]) table.close()
-    this.#manifest.close()
+    this.#manifest?.close()
   }
 
   #findDue(span: Span, now: Millis, due: Due[]): void {
@@ -105,15 +115,15 @@ export class TableGuard {
   }
 
   #look(now: Millis): void {
+    if (this.#manifest === null) return
     if (this.#manifest.follow()) this.#isBehind = true
-    if (this.#isBehind) this.#catchUp()
+    if (this.#isBehind) this.#catchUp(this.#manifest.tables)
     this.#lookedAt = now
     if (this.#removed.size > 0 && this.#damage === null)
       this.#clearing ??= this.#clearRemoved().finally(() => (this.#clearing = null))
   }
 
-  #catchUp(): void {
-    const { tables } = this.#manifest
+  #catchUp(tables: ReadonlyMap<number, ListedTable>): void {
     for (const [number, table] of this.#live) {
       if (tables.has(number)) continue
       this.#live.delete(number)

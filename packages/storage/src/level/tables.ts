@@ -7,9 +7,9 @@ import { isMissing } from './files.js'
 import { liveTables } from './manifest.js'
 import { blocksIn, SLICE_BLOCKS, verifyBlock, verifyIndexes, type TableBytes } from './tableFormat.js'
 
-/** Reads all tables of a store, which may be open. Null: none is damaged. */
+/** Reads all tables of a store, which may be open. Null: none is damaged, of those read before it was aborted. */
 export async function findDamagedTable(location: string, signal?: AbortSignal): Promise<EngineError | null> {
-  for (const name of await liveTables(location)) {
+  for (const { name } of (await liveTables(location)).values()) {
     if (signal?.aborted === true) break
     try {
       await verifyTable(await readFile(join(location, name)))
