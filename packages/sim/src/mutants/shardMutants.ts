@@ -204,7 +204,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [39],
+    seeds: [41],
   },
   {
     id: 'M64',
