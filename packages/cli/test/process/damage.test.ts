@@ -1,9 +1,9 @@
-import { readFileSync, renameSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { KvorumClient } from '@kvorum/client'
 import t from 'tap'
 import { Cluster } from './cluster.js'
-import { damage, segmentOf, stateFiles } from './damaging.js'
+import { damage, segmentOf, stateFiles, stateOf } from './damaging.js'
 import { kvorum } from './realEtcd.js'
 import type { ServerProcess } from './serverProcess.js'
 import { holds } from './until.js'
@@ -47,6 +47,14 @@ t.test('a member whose files were damaged is whole again', async t => {
   await node.stop('SIGTERM')
   const check = ['check', `--data-dir=${node.plan.dataDir}`]
   t.match(await kvorum(...check), { status: 0, stdout: /^No damage found/ })
+  // All checksums are good after LevelDB has merged a damaged table. Only the mark tells.
+  const mark = join(stateOf(node), 'DAMAGED')
+  writeFileSync(mark, '')
+  t.match(await kvorum(...check), {
+    status: 1,
+    stdout: /is damaged: the member found this while it was running/,
+  })
+  rmSync(mark)
   for (const file of stateFiles(node, /^MANIFEST/)) damage(file, 0, Infinity, 1)
   t.match(await kvorum(...check), { status: 1, stdout: /^The state store is damaged/ })
   let from = node.log.length
