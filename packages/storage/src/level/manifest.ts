@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { ByteReader, MalformedError } from '@kvorum/model'
 import { isMissing } from './files.js'
 import { levelRecords } from './records.js'
-import { untagged, type KeyText } from './tableFormat.js'
+import { untagged, type KeyString } from './tableFormat.js'
 
 /** What LevelDB's manifest, the list of changes to its files, says about a table. */
 export interface ListedTable {
   readonly name: string
   readonly size: number
-  readonly first: KeyText
-  readonly last: KeyText
+  readonly first: KeyString
+  readonly last: KeyString
 }
 
 /** The oldest log that LevelDB still needs, by its manifest. Null: there is no manifest that can be read. */

@@ -7,7 +7,7 @@ import {
   verifyBlock,
   verifyIndexes,
   type DataBlock,
-  type KeyText,
+  type KeyString,
   type TableBytes,
 } from './tableFormat.js'
 import { damageTo } from './tables.js'
@@ -16,12 +16,12 @@ import { damageTo } from './tables.js'
  * What was written or verified this recently is not verified again. It is still in the memory of the operating system, where
  * LevelDB reads it, and what happens on the disk meanwhile does not reach it.
  */
-export const TRUST_MS = 10_000
+const TRUST_MS = 10_000
 
 /** Keys from one to another, both included. */
 export interface Span {
-  readonly from: KeyText
-  readonly to: KeyText
+  readonly from: KeyString
+  readonly to: KeyString
   /** How many blocks on either side are read as well: an iterator looks at one key more than it returns. */
   readonly margin: 0 | 1
 }
@@ -37,8 +37,8 @@ const scratch = Buffer.allocUnsafeSlow(256 * 1024)
 /** One table, and when its parts were verified. It can still be read after LevelDB has removed it. */
 export class OpenTable implements TableBytes {
   readonly size: number
-  readonly first: KeyText
-  readonly last: KeyText
+  readonly first: KeyString
+  readonly last: KeyString
   readonly #name: string
   readonly #writtenAt: Millis
   #file: number | null

@@ -1,5 +1,5 @@
 import { uncompress } from 'snappyjs'
-import { ByteReader, MalformedError } from '@kvorum/model'
+import { ByteReader, MalformedError, toKeyString } from '@kvorum/model'
 import { crc32c } from '../bbolt/castagnoli.js'
 import { unmask } from './records.js'
 
@@ -15,12 +15,12 @@ export interface Block {
   readonly length: number
 }
 
-/** A key with one character for each byte, so that `<` orders keys as LevelDB does. */
-export type KeyText = string
+/** What `toKeyString` makes of a key: `<` orders keys as LevelDB does. */
+export type KeyString = string
 
 export interface DataBlock extends Block {
   /** No key of this block comes after it, and none of the next block before it. */
-  readonly bound: KeyText
+  readonly bound: KeyString
 }
 
 /** The bytes of one table. What `read` returns may be shorter than asked for, and is valid until the next call. */
@@ -39,10 +39,7 @@ const KEY_TAG_BYTES = 8
 /** Blocks that are verified between two rounds of the event loop: about a millisecond. */
 export const SLICE_BLOCKS = 64
 
-export const keyText = (key: Uint8Array): KeyText =>
-  (Buffer.isBuffer(key) ? key : Buffer.from(key.buffer, key.byteOffset, key.length)).toString('latin1')
-
-export const untagged = (key: Uint8Array): KeyText => keyText(key.subarray(0, -KEY_TAG_BYTES))
+export const untagged = (key: Uint8Array): KeyString => toKeyString(key.subarray(0, -KEY_TAG_BYTES))
 
 /** Verifies all that leads to the data blocks, and returns their index as it is stored. Throws MalformedError. */
 export function verifyIndexes(table: TableBytes): Buffer {

@@ -1,12 +1,12 @@
 import { setImmediate as nextRound } from 'node:timers/promises'
-import type { Millis, StoreNeed, StorePage, StoreScan } from '@kvorum/model'
+import { toKeyString, type Millis, type StoreNeed, type StorePage, type StoreScan } from '@kvorum/model'
 import { EngineError } from '../engine.js'
 import { markDamaged } from './damageMark.js'
 import { isMissing } from './files.js'
 import { liveTables, type ListedTable } from './manifest.js'
 import { ManifestTail } from './manifestTail.js'
 import { firstWhere, OpenTable, type Due, type Span } from './openTable.js'
-import { keyText, SLICE_BLOCKS } from './tableFormat.js'
+import { SLICE_BLOCKS } from './tableFormat.js'
 
 /** Far less than a new table is trusted, so that each is known before it has to be verified. */
 const LOOK_EVERY_MS = 1_000
@@ -194,12 +194,12 @@ async function verifyInSlices(due: readonly Due[], now: Millis): Promise<void> {
 }
 
 function spanOfKey(key: Uint8Array): Span {
-  const text = keyText(key)
+  const text = toKeyString(key)
   return { from: text, to: text, margin: 0 }
 }
 
 /** The keys of which a page says that it has them all. */
 function spanOfPage({ gte, lt, reverse }: StoreScan, { rows, more }: StorePage): Span {
   const [from, to] = !more ? [gte, lt] : reverse ? [rows.at(-1)!.key, lt] : [gte, rows.at(-1)!.key]
-  return { from: keyText(from), to: keyText(to), margin: 1 }
+  return { from: toKeyString(from), to: toKeyString(to), margin: 1 }
 }
