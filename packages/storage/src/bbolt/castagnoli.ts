@@ -1,4 +1,25 @@
-/** CRC-32C (Castagnoli), which etcd and LevelDB use; zlib has only the other one. Eight bytes a step. */
+import { createRequire } from 'node:module'
+
+type Crc32c = (bytes: Uint8Array, seed: number) => number
+
+let fastest: Crc32c | null = null
+
+/**
+ * CRC-32C (Castagnoli), which etcd and LevelDB use; zlib has only the other one. Of `bytes`, continued from `seed`, the value for
+ * what stood before them.
+ */
+export const crc32c = (bytes: Uint8Array, seed = 0): number =>
+  (fastest ??= nativeCrc32c() ?? crc32cByTable)(bytes, seed)
+
+/** With the processor's own instruction. Null on a platform for which the package has no build. */
+export function nativeCrc32c(): Crc32c | null {
+  try {
+    return (createRequire(import.meta.url)('@node-rs/crc32') as { crc32c: Crc32c }).crc32c
+  } catch {
+    return null
+  }
+}
+
 const POLYNOMIAL = 0x82f63b78
 
 /** Eight tables of 256 in a row. Signed, because V8 computes with those without converting them. */
@@ -18,8 +39,8 @@ function makeTable(): Int32Array {
   return table
 }
 
-/** Of `bytes`, continued from `seed`, the value for what stood before them. */
-export function crc32c(bytes: Uint8Array, seed = 0): number {
+/** Eight bytes a step. */
+export function crc32cByTable(bytes: Uint8Array, seed: number): number {
   const table = TABLE
   const { length } = bytes
   const words = new DataView(bytes.buffer, bytes.byteOffset, length)
