@@ -43,7 +43,7 @@ export { type History, type HistoryLimits, type HistoryOptions, readHistory } fr
 export { measureShard, type Measured } from './reads/measure.js'
 export { type MergedHistory, mergeHistories } from './reads/mergeHistories.js'
 export { mergePages, mergeRanges, partOfRange } from './reads/mergeRanges.js'
-export { readNow } from './reads/readNow.js'
+export { readNow, readStored } from './reads/readNow.js'
 export { readPage, readRange, type ReadReply } from './reads/read.js'
 export { createReader, type Reader } from './reads/reader.js'
 export { readShardRows } from './reads/shardRows.js'

@@ -36,6 +36,7 @@ import { needsTurn } from '../quiet.js'
 import { firstTurn, turn } from '../turn.js'
 import { heldShard } from './heldShards.js'
 import { Inbox } from './inbox.js'
+import { answersOf, joinFetches } from './jointFetch.js'
 import type { ClockPort, LogPort, NodeLogger, StorePort, TransportPort } from './ports.js'
 import { addTimes, endTimes, type Reply } from './stageTimes.js'
 import { TurnMeter } from './turnMeter.js'
@@ -358,7 +359,7 @@ export class NodeRuntime implements KvNode {
     if (orders.persist !== null) this.#persist(orders.persist, orders.sendWhenDurable)
     if (orders.askRoom)
       this.#await(this.#options.log.hasRoom(), enough => this.#put({ kind: 'diskRoom', enough }))
-    for (const fetch of orders.fetch) this.#fetch(fetch)
+    if (orders.fetch.length > 0) this.#fetchAll(orders.fetch)
     for (const view of orders.closeViews) this.#views.close(view)
     for (const held of orders.holds) this.#hold(held)
     if (orders.store !== null) this.#store(orders.store)
@@ -387,6 +388,15 @@ export class NodeRuntime implements KvNode {
   #cover(): void {
     this.#coverTimer = null
     if (!this.#isWriting) this.#await(this.#options.log.cover(), () => undefined)
+  }
+
+  #fetchAll(fetches: Orders['fetch']): void {
+    const { joint, alone } = joinFetches(fetches)
+    if (joint !== null)
+      this.#await(this.#views.fetch(joint.need, null), answer => {
+        for (const input of answersOf(joint, answer)) this.#put(input)
+      })
+    for (const fetch of alone) this.#fetch(fetch)
   }
 
   #fetch({ id, need, view }: Orders['fetch'][number]): void {

@@ -15,7 +15,9 @@ import {
   readNow,
   readPage,
   readRange,
+  readStored,
   readTxn,
+  type Machine,
   type Reader,
   type ReadReply,
   type Step,
@@ -78,12 +80,11 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
     return
   }
   enterStage(call, 'store', turn.now)
-  const { reader, view } = takeReadView(turn, shard, at?.revision)
-  const step = readOp(reader, op, request)
+  const { view, step } = readFromStore(turn, shard, request)
   runTask(turn, {
     group: group.id,
     view,
-    step: op.kind === 'range' && isPoint(op.range) ? keepingRows(overlay, shard.checksum, step) : step,
+    step,
     done: (later, result) => {
       if (!result.ok) {
         finishCall(later, call, result)
@@ -102,6 +103,23 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
 }
 
 type ReadRequest = Extract<ClientRequest, { kind: 'read' }>
+
+/** What has to be fetched, and through which view of the store; null: it needs none. */
+function readFromStore(
+  turn: Turn,
+  shard: Machine,
+  request: ReadRequest,
+): { readonly view: number | null; readonly step: Step<Result<ReadReply<OpReply>>> } {
+  const { overlay } = turn.state
+  const { op, at, pageBytes } = request
+  const stored =
+    op.kind === 'range' && pageBytes === undefined ? readStored(shard, overlay, op, at?.revision) : null
+  if (stored !== null) return { view: null, step: stored }
+  const { reader, view } = takeReadView(turn, shard, at?.revision)
+  const step = readOp(reader, op, request)
+  const isOneKey = op.kind === 'range' && isPoint(op.range)
+  return { view, step: isOneKey ? keepingRows(overlay, shard.checksum, step) : step }
+}
 
 function readOp(
   reader: Reader,
