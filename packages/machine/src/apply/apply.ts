@@ -28,7 +28,7 @@ import {
 import { checkAttached } from '../leases/checkAttached.js'
 import { endLease, isHome } from '../leases/leaseEnd.js'
 import { commandView } from '../reads/reader.js'
-import { type Overlay, overlayPut } from '../rows/overlay.js'
+import { type Overlay, overlayDropLate, overlayPut, overlayPutLate } from '../rows/overlay.js'
 import type { Step } from '../rows/step.js'
 import type { Prefetched, View } from '../rows/view.js'
 import { chainDigest } from '../state/digest.js'
@@ -41,9 +41,17 @@ import {
   openEntry,
   write,
 } from '../state/entryWrites.js'
-import { authFenceRow, configRow, guardRow, leaseRow, metaRow, revisionsRow } from '../state/groupRows.js'
+import {
+  authFenceRow,
+  configRow,
+  guardRow,
+  leaseRow,
+  metaRow,
+  revisionsCrc,
+  revisionsRow,
+} from '../state/groupRows.js'
 import { keepAnswer } from '../state/keepAnswer.js'
-import type { Machine } from '../state/machine.js'
+import { type Machine, type Pieces, piecesOf } from '../state/machine.js'
 import { openSession } from '../state/openSession.js'
 import { guardRefusal, isOwn } from '../state/quota.js'
 import { claim, type Claim } from '../state/sessions.js'
@@ -204,23 +212,26 @@ export function applyRevisions(
 ): void {
   assertNext(machine, at.index)
   const entry = openEntry(machine, overlay)
-  writeRevisions(entry, revisions)
+  writeRevisions(entry, piecesOf(revisions))
   finish(entry, at, { reply: { kind: 'done' } })
 }
 
-/** In the same layer as whatever else the entry writes, and part of the digest. */
-export function writeRevisions(entry: EntryWrites, revisions: Uint8Array): void {
-  const { machine } = entry
+/**
+ * In the same layer as whatever else the entry writes, and part of the digest. The row is written late: it holds all transactions
+ * of the shard, and each of their entries changes it.
+ */
+export function writeRevisions(entry: EntryWrites, revisions: Pieces): void {
+  const { machine, overlay } = entry
+  overlayDropLate(overlay, machine.revisions)
   machine.revisions = revisions
-  const row = revisionsRow(machine, revisions)
-  write(entry, row.write.key, row.write.value)
-  addToSum(entry, row.crc)
+  overlayPutLate(overlay, revisions, () => revisionsRow(machine, revisions))
+  addToSum(entry, revisionsCrc(machine, revisions))
 }
 
 /** What a group begins with, before its first entry. */
 export function foundRevisions(machine: Machine, overlay: Overlay, revisions: Uint8Array): void {
-  machine.revisions = revisions
-  overlayPut(overlay, revisionsRow(machine, revisions).write)
+  machine.revisions = piecesOf(revisions)
+  overlayPut(overlay, revisionsRow(machine, machine.revisions))
 }
 
 function assertNext(machine: Machine, index: Index): void {

@@ -101,6 +101,7 @@ function bringLeasesHome(entry: EntryWrites): void {
 function eraseGroup(entry: EntryWrites, right: Machine): void {
   const { group, sessions } = right
   overlayDropLate(entry.overlay, right)
+  overlayDropLate(entry.overlay, right.revisions)
   for (const name of ['meta', 'config', 'purge', 'revisions', 'authFence', 'guard'] as const)
     write(entry, groupKey(group, name), null)
   for (const session of sessions.byId.values()) {

@@ -17,7 +17,7 @@ import type { Overlay } from '../rows/overlay.js'
 import { historyStart } from '../rows/rowKeys.js'
 import { addToSum, openEntry, write } from '../state/entryWrites.js'
 import { authFenceRow, configRow, guardRow, metaRow, purgeRow, revisionsRow } from '../state/groupRows.js'
-import { createMachine, type Machine } from '../state/machine.js'
+import { createMachine, type Machine, piecesOf } from '../state/machine.js'
 import { replyRow, sessionRow } from '../state/sessionRows.js'
 import { lentSessions } from '../state/sessions.js'
 import { type Applied, type CommittedEntry, finish, writeRevisions } from './apply.js'
@@ -84,7 +84,7 @@ export function applySplit(
   const row = purgeRow(machine, left)
   write(entry, row.key, row.value)
   addToSum(entry, split.right)
-  if (owner.left.length + machine.revisions.length > 0) writeRevisions(entry, owner.left)
+  if (owner.left.length + machine.revisions.length > 0) writeRevisions(entry, piecesOf(owner.left))
   const half = Math.floor(machine.logicalBytes / 2)
   const keys = Math.floor(machine.keys / 2)
   const learn = attachElsewhere(entry, machine.leases.keys(), [right.range])
@@ -139,7 +139,7 @@ function rightHalf(machine: Machine, { at, right, epoch }: SplitAt, owner: Split
     digest: machine.digest,
     config: machine.config,
     configIndex: SPLIT_BASE.index,
-    revisions: owner.right,
+    revisions: piecesOf(owner.right),
     purge: leftPurge(machine),
     sessions: lentSessions(machine.sessions),
   }
@@ -150,7 +150,7 @@ function* rowsOf(machine: Machine): Generator<StoreWrite> {
   yield metaRow(machine)
   yield configRow(machine)
   yield purgeRow(machine, machine.purge)
-  if (machine.revisions.length > 0) yield revisionsRow(machine, machine.revisions).write
+  if (machine.revisions.length > 0) yield revisionsRow(machine, machine.revisions)
   if (machine.authFence !== NO_FENCE) yield authFenceRow(machine, machine.authFence).write
   if (machine.guard !== NO_GUARD) yield guardRow(machine, machine.guard).write
   for (const session of machine.sessions.byId.values()) {

@@ -57,6 +57,25 @@ export function sealedRow(
   return { crc: sealRow(checksum, rowKey, row), value: row }
 }
 
+/** Small pieces are gathered here, as each call of the checksum costs as much as a kilobyte. */
+const gathered = Buffer.alloc(32 * 1024)
+
+/** The CRC that `sealedRow` would give a body of these pieces. */
+export function crcOfPieces(checksum: Checksum, rowKey: Uint8Array, pieces: readonly Uint8Array[]): number {
+  let crc = checksum(rowKey)
+  let length = gathered.writeUInt8(ROW_FORMAT)
+  for (const piece of pieces) {
+    if (length + piece.length <= gathered.length) {
+      gathered.set(piece, length)
+      length += piece.length
+    } else {
+      crc = checksum(piece, checksum(gathered.subarray(0, length), crc))
+      length = 0
+    }
+  }
+  return checksum(gathered.subarray(0, length), crc)
+}
+
 export function openRow(checksum: Checksum, rowKey: Uint8Array, row: Uint8Array): Uint8Array {
   checkSeal(checksum, rowKey, row)
   return row.subarray(SEAL_BYTES)

@@ -14,8 +14,8 @@ import {
   writeRange,
 } from '@kvorum/model'
 import { groupKey, leaseKey } from '../rows/rowKeys.js'
-import { openRow, sealedRow } from '../rows/seal.js'
-import type { Lease, Machine, Purge } from './machine.js'
+import { crcOfPieces, openRow, sealedRow } from '../rows/seal.js'
+import { type Lease, type Machine, type Pieces, piecesOf, type Purge } from './machine.js'
 
 /** The rows of a group besides keys and values. Each is one small record; `config` is opaque here. */
 
@@ -61,14 +61,17 @@ export function readConfig(machine: Machine, row: Uint8Array): { config: Uint8Ar
   return { config: body.subarray(body.length - input.remaining), index }
 }
 
-export function revisionsRow(machine: Machine, revisions: Uint8Array): { write: StoreWrite; crc: number } {
+export function revisionsRow(machine: Machine, revisions: Pieces): StoreWrite {
   const key = groupKey(machine.group, 'revisions')
-  const { value, crc } = sealedRow(machine.checksum, key, revisions)
-  return { write: { key, value }, crc }
+  return { key, value: sealedRow(machine.checksum, key, Buffer.concat(revisions)).value }
 }
 
-export const readRevisions = (machine: Machine, row: Uint8Array): Uint8Array =>
-  Buffer.from(openRow(machine.checksum, groupKey(machine.group, 'revisions'), row))
+/** Of that row, without making it. */
+export const revisionsCrc = (machine: Machine, revisions: Pieces): number =>
+  crcOfPieces(machine.checksum, groupKey(machine.group, 'revisions'), revisions)
+
+export const readRevisions = (machine: Machine, row: Uint8Array): Pieces =>
+  piecesOf(Buffer.from(openRow(machine.checksum, groupKey(machine.group, 'revisions'), row)))
 
 /** Durable with the first writes of a long command: after a crash they are known to be half of it. */
 export function applyingRow(machine: Machine, revision: Revision): StoreWrite {

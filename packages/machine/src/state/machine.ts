@@ -79,8 +79,8 @@ export interface Machine {
   /** The group's configuration, encoded by the owner, and the index of the entry it came with. */
   config: Uint8Array
   configIndex: Index
-  /** Where revisions come from, and transactions over several shards, encoded by the owner; empty: nothing special. */
-  revisions: Uint8Array
+  /** Where revisions come from, and transactions over several shards, encoded by the owner; no pieces: nothing special. */
+  revisions: Pieces
   purge: Purge
   /** A snapshot was being installed: what the store has of this shard is not a state. */
   installing: boolean
@@ -131,9 +131,14 @@ export const createMachine = (options: MachineOptions): Machine => ({
   digest: 0,
   config: EMPTY,
   configIndex: 0,
-  revisions: EMPTY,
+  revisions: [],
   purge: { target: 0, cursor: EMPTY, counted: EMPTY, freed: 0 },
   installing: false,
   quarantined: null,
   counts: options.counts ?? createOperationCounts(),
 })
+
+/** Bytes in pieces that follow one another. Where most of them stay the same from entry to entry, nobody has to copy them. */
+export type Pieces = readonly Uint8Array[]
+
+export const piecesOf = (bytes: Uint8Array): Pieces => (bytes.length === 0 ? [] : [bytes])

@@ -380,7 +380,7 @@ export function driveTransactions(turn: Turn): void {
     duty.waiting = duty.waiting.filter(item => item.due > turn.now)
     for (const { run } of due) run(turn)
   }
-  for (const running of [...duty.running.values()])
+  for (const running of duty.running.values())
     if (running.work.call.done) refused(turn, running, refuse('canceled').error)
 }
 

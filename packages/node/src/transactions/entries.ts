@@ -46,7 +46,7 @@ import {
   applyDecision,
   applyOutcome,
   applyPrepare,
-  encodeRevisions,
+  revisionsPieces,
   forgetRecord,
   hasEnded,
   isPrepared,
@@ -125,7 +125,7 @@ function remembering(
   const revisions: ShardRevisions = { ...machine.revisions, transactions }
   return {
     task,
-    remembered: encodeRevisions(revisions),
+    remembered: revisionsPieces(revisions),
     commit: () => {
       machine.revisions = revisions
     },

@@ -10,6 +10,7 @@ export * from './resolving.js'
 export {
   decodeRevisions,
   encodeRevisions,
+  revisionsPieces,
   FIRST_REVISION,
   ORACLE_REVISIONS,
   PLAIN_REVISIONS,

@@ -1,7 +1,6 @@
 import {
   ByteReader,
   ByteWriter,
-  EMPTY,
   incarnation,
   MalformedError,
   readGroups,
@@ -40,35 +39,42 @@ const FORMAT = 1
 const FROZEN_FORMAT = 2
 
 /** Plain revisions are no bytes, so that a shard in dense mode looks the same as before there were others. */
-export function encodeRevisions(revisions: ShardRevisions): Uint8Array {
+export const encodeRevisions = (revisions: ShardRevisions): Uint8Array =>
+  Buffer.concat(revisionsPieces(revisions))
+
+/** The same bytes, not joined. */
+export function revisionsPieces(revisions: ShardRevisions): Uint8Array[] {
   const { mode, transactions } = revisions
   const { prepared, records, ended } = transactions
-  if (mode.kind === 'dense' && prepared.length + records.length + ended.length === 0) return EMPTY
+  if (mode.kind === 'dense' && prepared.length + records.length + ended.length === 0) return []
   const out = new ByteWriter(16).u8(transactions.frozen === true ? FROZEN_FORMAT : FORMAT)
   out.bool(mode.kind === 'oracle')
   if (mode.kind === 'oracle') out.varint(mode.denseUpTo)
-  return Buffer.concat([
-    out.finish(),
-    ...listOf(prepared, (to, one) => writeGroups(writePrepare(to, one).varint(one.after), one.heirs)),
-    ...listOf(records, (to, { id, outcome, participants, heirs }) => {
-      writeOutcome(writeId(to, id), outcome)
-      writeGroups(writeGroups(to, participants), heirs)
-    }),
-    ...listOf(ended, (to, { coordinator, below, ended: sequences }) => {
-      to.u64(coordinator).varint(below).varint(sequences.length)
-      for (const { sequence, heirs } of sequences) writeGroups(to.varint(sequence), heirs)
-    }),
-  ])
+  const pieces = [out.finish()]
+  addList(pieces, prepared, (to, one) => writeGroups(writePrepare(to, one).varint(one.after), one.heirs))
+  addList(pieces, records, (to, { id, outcome, participants, heirs }) => {
+    writeOutcome(writeId(to, id), outcome)
+    writeGroups(writeGroups(to, participants), heirs)
+  })
+  addList(pieces, ended, (to, { coordinator, below, ended: sequences }) => {
+    to.u64(coordinator).varint(below).varint(sequences.length)
+    for (const { sequence, heirs } of sequences) writeGroups(to.varint(sequence), heirs)
+  })
+  return pieces
 }
 
-/** Every entry of a transaction writes the whole row, and changes one or two of its items. Items are immutable. */
+/** Every entry of a transaction changes one or two items of the row. Items are immutable. */
 const encoded = new WeakMap<object, Uint8Array>()
 
-function listOf<Item extends object>(
+const encodeCount = (count: number): Uint8Array => new ByteWriter(8).varint(count).finish()
+const SMALL_COUNTS = Array.from({ length: 128 }, (_, count) => Uint8Array.of(count))
+
+function addList<Item extends object>(
+  pieces: Uint8Array[],
   items: readonly Item[],
   write: (out: ByteWriter, item: Item) => unknown,
-): Uint8Array[] {
-  const parts = [new ByteWriter(8).varint(items.length).finish()]
+): void {
+  pieces.push(SMALL_COUNTS[items.length] ?? encodeCount(items.length))
   for (const item of items) {
     let bytes = encoded.get(item)
     if (bytes === undefined) {
@@ -76,9 +82,8 @@ function listOf<Item extends object>(
       write(out, item)
       encoded.set(item, (bytes = out.finish()))
     }
-    parts.push(bytes)
+    pieces.push(bytes)
   }
-  return parts
 }
 
 export function decodeRevisions(bytes: Uint8Array): ShardRevisions {

@@ -46,7 +46,7 @@ export class Replica {
       ...createGroupMachine('shard'),
       shard,
       config,
-      revisions: decodeRevisions(shard.revisions),
+      revisions: decodeRevisions(Buffer.concat(shard.revisions)),
     }
     this.#noteCommitted()
     if (doubtfulParent !== null) this.exactUpTo = doubtfulParent.exactUpTo

@@ -64,7 +64,7 @@ function replayEntry(replay: Replay, machine: GroupMachine, entry: Entry): void 
     ...createGroupMachine('shard'),
     shard,
     config: machine.config,
-    revisions: decodeRevisions(shard.revisions),
+    revisions: decodeRevisions(Buffer.concat(shard.revisions)),
   })
 }
 

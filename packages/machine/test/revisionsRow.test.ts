@@ -1,0 +1,26 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { applyRevisions } from '@kvorum/machine'
+import { revisionsCrc, revisionsRow } from '#src/state/groupRows.js'
+import { createShard, flush, restart } from './shard.js'
+
+t.test('the digest gets the checksum of the whole row, however that is cut into pieces', async t => {
+  const { machine } = createShard()
+  const length = fc.oneof(fc.nat(500), fc.integer({ min: 32_760, max: 32_770 }), fc.nat(100_000))
+  const property = fc.property(fc.array(length, { maxLength: 12 }), lengths => {
+    const pieces = lengths.map((bytes, at) => Buffer.alloc(bytes, `piece ${at}`))
+    return revisionsCrc(machine, pieces) === Buffer.from(revisionsRow(machine, pieces).value!).readUInt32BE(0)
+  })
+  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
+})
+
+t.test('a hundred entries write the row once, as the last one left it', async t => {
+  const shard = createShard()
+  for (let index = 1; index <= 100; index++)
+    applyRevisions(shard.machine, shard.overlay, { index, term: 1 }, Buffer.alloc(10_000, index))
+  t.ok(shard.overlay.activeBytes < 10_000)
+  flush(shard)
+  restart(shard)
+  t.equal(shard.machine.applied, 100)
+  t.strictSame(Buffer.concat(shard.machine.revisions), Buffer.alloc(10_000, 100))
+})
