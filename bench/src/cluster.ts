@@ -45,6 +45,8 @@ export interface ClusterOptions {
   readonly bare?: boolean
   /** Of ours: a CommonJS file that every member loads before it starts, and that answers what `ask` asks. */
   readonly preload?: string
+  /** Of a cluster of one: a second port for clients, with TLS. The flags have to bring a certificate. */
+  readonly securePort?: number
   /** Where the data directories are made; their disk is part of what is measured. */
   readonly directory?: string
 }
@@ -56,11 +58,12 @@ export class Cluster {
   readonly #flags: readonly string[]
   readonly #bare: boolean
   readonly #preload: string | null
+  readonly #secureUrls: readonly string[]
   readonly #directory: string
   readonly #members: Member[]
 
   private constructor(
-    { system, shards = 1, flags = [], bare = false, preload }: ClusterOptions,
+    { system, shards = 1, flags = [], bare = false, preload, securePort }: ClusterOptions,
     directory: string,
     members: Member[],
   ) {
@@ -69,6 +72,7 @@ export class Cluster {
     this.#flags = flags
     this.#bare = bare
     this.#preload = preload ?? null
+    this.#secureUrls = securePort === undefined ? [] : [`https://${HOST}:${securePort}`]
     this.#directory = directory
     this.#members = members
   }
@@ -184,7 +188,7 @@ export class Cluster {
     const flags = [
       `--name=${member.name}`,
       `--data-dir=${join(this.#directory, member.name)}`,
-      `--listen-client-urls=http://${HOST}:${member.clientPort}`,
+      `--listen-client-urls=${[`http://${HOST}:${member.clientPort}`, ...this.#secureUrls].join()}`,
       `--advertise-client-urls=http://${HOST}:${member.clientPort}`,
       `--listen-peer-urls=http://${HOST}:${member.peerPort}`,
       `--initial-advertise-peer-urls=http://${HOST}:${member.advertisedPort}`,

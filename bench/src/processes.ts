@@ -8,6 +8,10 @@ const TICKS_PER_SECOND = 100
 /** User and system time of all threads, in seconds. */
 export const cpuSeconds = (pid: number): number => cpuSecondsIn(readFileSync(`/proc/${pid}/stat`, 'latin1'))
 
+/** The same of the thread that runs the event loop. */
+export const mainThreadSeconds = (pid: number): number =>
+  cpuSecondsIn(readFileSync(`/proc/${pid}/task/${pid}/stat`, 'latin1'))
+
 /** Of the text of /proc/PID/stat. */
 export function cpuSecondsIn(stat: string): number {
   // The command in parentheses may hold anything; the fields are counted from behind it.

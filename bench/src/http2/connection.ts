@@ -1,4 +1,5 @@
 import { connect as connectSocket, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
 import {
   CODE,
   FLAG,
@@ -21,7 +22,7 @@ const QUEUE_MAX = 100_000
 const STREAM_WINDOW = 4 * 1024 * 1024
 const CONNECTION_WINDOW = 1024 * 1024 * 1024
 
-/** Unary gRPC calls on one HTTP/2 connection without TLS, with as little work per call as the protocol allows. */
+/** Unary gRPC calls on one HTTP/2 connection, with as little work per call as the protocol allows. */
 export class Http2Connection {
   readonly #socket: Socket
   readonly #authority: string
@@ -66,10 +67,12 @@ export class Http2Connection {
     socket.on('close', () => this.#fail(new Error('connection closed')))
   }
 
-  /** Resolves when the peer's settings are known, so that its limits hold from the first call on. */
-  static connect(host: string, port: number, timeoutMs = 2_000): Promise<Http2Connection> {
+  /** Resolves when the peer's settings are known, so that its limits hold from the first call on. With `tls`, any certificate is taken. */
+  static connect(host: string, port: number, timeoutMs = 2_000, tls = false): Promise<Http2Connection> {
     return new Promise((resolve, reject) => {
-      const socket = connectSocket({ host, port, noDelay: true })
+      const socket = tls
+        ? connectTls({ host, port, ALPNProtocols: ['h2'], rejectUnauthorized: false }).setNoDelay()
+        : connectSocket({ host, port, noDelay: true })
       const connection = new Http2Connection(socket, `${host}:${port}`)
       const timer = setTimeout(() => connection.#fail(new Error('connect timed out')), timeoutMs)
       connection.#greeted = error => {

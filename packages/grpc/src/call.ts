@@ -1,6 +1,6 @@
-import type { Socket } from 'node:net'
 import { Queue } from '@kvorum/model'
 import type { Status } from './answerHeads.js'
+import type { ClientSocket } from './clientSocket.js'
 import { CODE } from './frames.js'
 import type { FrameWriter } from './frameWriter.js'
 import type { Head } from './head.js'
@@ -9,7 +9,7 @@ import { prefixOf, type Sending } from './sending.js'
 
 /** What a call needs of its connection. */
 export interface CallOwner {
-  readonly socket: Socket
+  readonly socket: ClientSocket
   readonly sending: Sending
   /** The call has sent its last frame. */
   callEnded(call: Call): void
@@ -86,7 +86,7 @@ export class Call implements MessageSink {
     this.reader = reader
   }
 
-  get socket(): Socket {
+  get socket(): ClientSocket {
     return this.#owner.socket
   }
 

@@ -1,8 +1,8 @@
-import type { Socket } from 'node:net'
 import { IdMap } from '@kvorum/model'
 import { Allowance } from './allowance.js'
 import type { Status } from './answerHeads.js'
 import { Call, type CallOwner, type CallSink } from './call.js'
+import type { ClientSocket } from './clientSocket.js'
 import {
   CODE,
   ConnectionError,
@@ -48,7 +48,7 @@ const orderOf = (id: number): number => id >> 1
 
 /** One client's connection: HTTP/2 without TLS of its own, and gRPC in it. */
 export class Connection implements CallOwner, FrameSink {
-  readonly socket: Socket
+  readonly socket: ClientSocket
   readonly sending: Sending
   readonly openedAt: number
   /** When the client was last heard, on the process' clock. */
@@ -81,7 +81,7 @@ export class Connection implements CallOwner, FrameSink {
   readonly #clock: () => number
   #now: number
 
-  constructor(socket: Socket, service: Service, limits: ConnectionLimits, clock: () => number) {
+  constructor(socket: ClientSocket, service: Service, limits: ConnectionLimits, clock: () => number) {
     this.socket = socket
     this.#service = service
     this.#limits = limits

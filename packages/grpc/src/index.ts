@@ -8,6 +8,7 @@
  */
 export type { Status } from './answerHeads.js'
 export type { Call, CallSink } from './call.js'
+export type { ClientSocket } from './clientSocket.js'
 export type { Service } from './connection.js'
 export {
   CODE,

@@ -1,6 +1,6 @@
-import type { Socket } from 'node:net'
 import { AnswerHeads, type Status } from './answerHeads.js'
 import type { Call, Ending } from './call.js'
+import type { ClientSocket } from './clientSocket.js'
 import { CODE, ConnectionError, FLAG, FRAME, FRAME_BYTES_MAX, WINDOW_DEFAULT, WINDOW_MAX } from './frames.js'
 import { FrameWriter, giveBack } from './frameWriter.js'
 import { PREFIX_BYTES } from './messageReader.js'
@@ -23,7 +23,7 @@ const UNREAD: Status = {
 export class Sending {
   readonly out = new FrameWriter()
   readonly heads = new AnswerHeads(this.out)
-  readonly #socket: Socket
+  readonly #socket: ClientSocket
   readonly #queuedBytesMax: number
   /** Calls with something to send that had no room. */
   readonly #waiting = new Set<Call>()
@@ -35,7 +35,7 @@ export class Sending {
   #scheduled = false
   #resuming = false
 
-  constructor(socket: Socket, queuedBytesMax: number) {
+  constructor(socket: ClientSocket, queuedBytesMax: number) {
     this.#socket = socket
     this.#queuedBytesMax = queuedBytesMax
     socket.on('drain', () => this.#resume())

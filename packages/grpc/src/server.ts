@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { ClientSocket } from './clientSocket.js'
 import { Connection, type Service } from './connection.js'
 import { CODE } from './frames.js'
 import { CONNECTION_LIMITS, type ConnectionLimits } from './limits.js'
@@ -41,7 +41,7 @@ export class GrpcServer {
     this.#limits = { ...CONNECTION_LIMITS, ...options.limits }
   }
 
-  accept(socket: Socket): void {
+  accept(socket: ClientSocket): void {
     // Nobody would tell of its end.
     if (socket.destroyed) return
     const connection = new Connection(socket, this.#service, this.#limits, this.#options.clock)

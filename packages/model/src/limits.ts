@@ -264,6 +264,8 @@ export const LIMITS = {
   /** Of those, from one remote address: no single machine takes all places. */
   connectionsPerHostMax: 10_000,
   streamsPerConnectionMax: 10_000,
+  /** Of one connection, between the connection thread and the main thread, each way: a fast sender would fill the memory. */
+  threadWindowBytes: 128 * 1024,
   /** Requests of one keep-alive stream under way at a time; beyond it the stream is not read. */
   streamRequestsMax: 128,
   /** Answers to calls that came in one stream, while the client does not read them; those beyond it are lost. */

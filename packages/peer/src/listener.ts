@@ -222,7 +222,7 @@ function setContext(server: TlsServer, options: TlsOptions): void {
 const endsOf = (socket: Socket): string =>
   `${socket.localAddress}|${socket.localPort}|${socket.remoteAddress}|${socket.remotePort}`
 
-export const remoteOf = (socket: Socket): string =>
+export const remoteOf = (socket: Partial<Pick<Socket, 'remoteAddress' | 'remotePort'>>): string =>
   `${socket.remoteAddress ?? 'unknown'}:${socket.remotePort ?? 0}`
 
 /** The library's reason without its source lines. */

@@ -98,7 +98,10 @@ export async function bundle(root: string, out: string): Promise<readonly string
 }
 
 /** Threads begin with a file of their own, which the code names beside itself. */
-const WORKERS: Readonly<Record<string, string>> = { 'bcryptWorker.js': 'server/dist/auth/bcryptWorker.js' }
+const WORKERS: Readonly<Record<string, string>> = {
+  'bcryptWorker.js': 'server/dist/auth/bcryptWorker.js',
+  'connectionWorker.js': 'server/dist/connectionThread/connectionWorker.js',
+}
 
 const workersIn = (files: readonly OutputFile[]): string[] =>
   files.flatMap(({ text }) =>

@@ -1,8 +1,9 @@
 import type { AddressInfo } from 'node:net'
 import type { ServerConfig } from './config/config.js'
 import { hostPortOf, type ClientPlace } from './config/urls.js'
+import type { ConnectionThread } from './connectionThread/connectionThread.js'
 import type { FirstLeader } from './edge/firstLeader.js'
-import { ClientPort, PORT_DEFAULTS, type PortOptions, type PortTargets } from './edge/port.js'
+import { ClientPort, PORT_DEFAULTS, type Port, type PortOptions, type PortTargets } from './edge/port.js'
 import { misdirect } from './http/misdirected.js'
 import type { HttpFront } from './http/server.js'
 import type { Logger } from './logging.js'
@@ -15,6 +16,14 @@ export interface DoorTargets {
   readonly metrics: HttpFront
 }
 
+interface DoorParts {
+  readonly tls: TlsSetup
+  /** Null: the main thread has the sockets. */
+  readonly thread: ConnectionThread | null
+  readonly logger: Logger
+  readonly options: Partial<PortOptions> | undefined
+}
+
 /**
  * Listens where the configuration says, and adds each port to `ports` as soon as it listens. Returns the first address of
  * each; rejects with a StartError.
@@ -22,13 +31,16 @@ export interface DoorTargets {
 export async function openDoors(
   config: ServerConfig,
   targets: DoorTargets,
-  ports: ClientPort[],
-  { tls, logger, options }: { tls: TlsSetup; logger: Logger; options: Partial<PortOptions> | undefined },
+  ports: Port[],
+  { tls, thread, logger, options }: DoorParts,
 ): Promise<readonly AddressInfo[]> {
   const addresses: AddressInfo[] = []
+  const limits = portOptions(config, options)
   for (const door of doors(config, targets)) {
     const { place } = door
-    const port = new ClientPort(door.targets, portOptions(config, options), place.secure ? tls.port : null)
+    const port =
+      thread?.port(door.targets, limits) ??
+      new ClientPort(door.targets, limits, place.secure ? tls.port : null)
     const [first] = await listen(port, place, logger)
     if (first !== undefined) addresses.push(first)
     ports.push(port)
@@ -60,7 +72,7 @@ function doors(
   ]
 }
 
-async function listen(port: ClientPort, place: ClientPlace, logger: Logger): Promise<readonly AddressInfo[]> {
+async function listen(port: Port, place: ClientPlace, logger: Logger): Promise<readonly AddressInfo[]> {
   try {
     const addresses = await port.listen(place)
     if (place.kind === 'file') logger.info({ file: place.path }, 'answering clients')

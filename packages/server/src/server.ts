@@ -4,13 +4,14 @@ import { KVORUM_VERSION, type KvNode } from '@kvorum/model'
 import type { InProcessCalls } from '@kvorum/protocol'
 import { openUsers } from './auth/setup.js'
 import type { ServerConfig } from './config/config.js'
+import { ConnectionThread } from './connectionThread/connectionThread.js'
 import { checkFoundData, prepareDataDirectory } from './dataDirectory.js'
 import { serveDns } from './dns/serve.js'
 import { openDoors, type DoorTargets } from './doors.js'
 import { createEdge, edgeLimits, type Edge } from './edge/edge.js'
 import { waitForLeader } from './edge/firstLeader.js'
 import { inProcessCalls } from './edge/inProcess.js'
-import type { ClientPort, PortOptions } from './edge/port.js'
+import type { Port, PortOptions } from './edge/port.js'
 import { isBegun } from './foundData.js'
 import { findMembers, type DiscoveryParts } from './founding/discovery.js'
 import { agreeOnSelf } from './founding/ownEntry.js'
@@ -90,7 +91,8 @@ export async function startServer(given: ServerConfig, parts: ServerParts): Prom
   const { edge, diskTimes, registry } = await startNode(config, parts, told, tls)
   const fronts = await createFronts(edge, config, tls)
   const helpers: Closing[] = helpersOf(edge, config, parts, registry)
-  const ports: ClientPort[] = []
+  const ports: Port[] = []
+  const thread = config.connectionThread ? new ConnectionThread(tls.port, told.fatal) : null
   const stopping: Stopping = { waitsFor: 'nothing' }
   const end = async (): Promise<void> => {
     events.add('info', 'This member is stopping', {})
@@ -98,13 +100,13 @@ export async function startServer(given: ServerConfig, parts: ServerParts): Prom
       await shutDown(edge, { ...fronts, ports, helpers }, parts.graceMs ?? GRACE_MS, stopping)
     } finally {
       tls.close()
-      await Promise.all([events.close(), edge.times.close()])
+      await Promise.all([thread?.close(), events.close(), edge.times.close()])
     }
   }
   let stopped: Promise<void> | null = null
   const stop = (): Promise<void> => (stopped ??= end())
   try {
-    const addresses = await openDoors(config, fronts, ports, { tls, logger, options: parts.port })
+    const addresses = await openDoors(config, fronts, ports, { tls, thread, logger, options: parts.port })
     helpers.push(...(await serveDns(edge, config, registry)))
     events.add('info', 'This member has started', { version: KVORUM_VERSION })
     return {

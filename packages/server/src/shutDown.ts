@@ -1,6 +1,6 @@
 import { closeEdge, type Edge } from './edge/edge.js'
 import type { FirstLeader } from './edge/firstLeader.js'
-import type { ClientPort } from './edge/port.js'
+import type { Port } from './edge/port.js'
 import type { GrpcFront } from './grpc/front.js'
 import type { HttpFront } from './http/server.js'
 
@@ -16,7 +16,7 @@ export interface Fronts {
   readonly firstLeader: FirstLeader
   readonly http: HttpFront
   readonly metrics: HttpFront
-  readonly ports: readonly ClientPort[]
+  readonly ports: readonly Port[]
   /** What this server does beside answering calls. */
   readonly helpers: readonly Closing[]
 }
@@ -59,7 +59,7 @@ export async function shutDown(
 const LOOK_MS = 10
 
 /** Resolves when no connection is left, or after the grace. */
-function emptied(ports: readonly ClientPort[], graceMs: number): Promise<void> {
+function emptied(ports: readonly Port[], graceMs: number): Promise<void> {
   return new Promise(resolve => {
     let left = Math.ceil(graceMs / LOOK_MS)
     const timer = setInterval(() => {

@@ -82,6 +82,8 @@ export interface ServerConfig {
   readonly maxGrantsPerUser: number
   readonly maxLeases: number
   readonly grpcTransport: GrpcTransport
+  /** The sockets of clients, and their TLS, are on a thread of their own. */
+  readonly connectionThread: boolean
   /** 0: never. */
   readonly keepaliveIntervalMs: number
   readonly keepaliveTimeoutMs: number

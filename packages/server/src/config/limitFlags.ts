@@ -2,7 +2,7 @@ import { LIMITS } from '@kvorum/model'
 import { GRPC_TRANSPORTS } from '../grpc/transports.js'
 import { CONSOLE_MODES } from '../http/console/modes.js'
 import { duration } from './duration.js'
-import { capped, choice, integer, list, zeroIsDefault, type Flag } from './flag.js'
+import { bool, capped, choice, integer, list, zeroIsDefault, type Flag } from './flag.js'
 import { meaningless } from './foreign.js'
 
 /** What one client may take, and where else this server may be asked about itself. */
@@ -71,6 +71,10 @@ export const LIMIT_FLAGS = {
     GRPC_TRANSPORTS,
     'own',
     'gRPC implementation: that of kvorum (own), or the library grpc-js.',
+  ),
+  'connection-thread': bool(
+    false,
+    'Read, write and encrypt client connections on a second thread; for many clients, where a core is free.',
   ),
   'host-whitelist': list(
     '*',

@@ -66,6 +66,10 @@ export function validate(values: FlagValues): Parsed<ServerConfig> {
   if (!plain.ok) return plain
   if (values['require-peer-tls'] && plain.value.length > 0)
     return rejected(`--require-peer-tls refuses peer URLs without TLS: ${plain.value.join(', ')}.`)
+  if (values['connection-thread'] && values['grpc-transport'] !== 'own')
+    return rejected(
+      '--connection-thread cannot be used with --grpc-transport=grpc-js; leave out one of them.',
+    )
   const tokens = parseAuthToken(values['auth-token'], values['auth-token-ttl'])
   if (!tokens.ok) return tokens
   const autoCompaction = parseAutoCompaction(
@@ -134,6 +138,7 @@ export function validate(values: FlagValues): Parsed<ServerConfig> {
     maxGrantsPerUser: values['max-lease-grants-per-user'],
     maxLeases: values['max-leases'],
     grpcTransport: values['grpc-transport'],
+    connectionThread: values['connection-thread'],
     keepaliveIntervalMs: values['grpc-keepalive-timeout'] === 0 ? 0 : values['grpc-keepalive-interval'],
     keepaliveTimeoutMs: values['grpc-keepalive-timeout'],
     clusterReadyMs: values['wait-cluster-ready-timeout'],

@@ -1,10 +1,10 @@
-import type { Socket } from 'node:net'
+import type { ClientSocket } from '@kvorum/grpc'
 import type { KvNode } from '@kvorum/model'
 import type { Logger } from '../logging.js'
 
 /** Whom connections wait for; `close` cuts those that still wait. */
 export interface FirstLeader {
-  readonly accept: (socket: Socket) => void
+  readonly accept: (socket: ClientSocket) => void
   readonly close: () => void
 }
 
@@ -21,9 +21,9 @@ export function waitForLeader(
   node: KvNode,
   patienceMs: number,
   logger: Logger,
-  accept: (socket: Socket) => void,
+  accept: (socket: ClientSocket) => void,
 ): FirstLeader {
-  const waiting = new Set<Socket>()
+  const waiting = new Set<ClientSocket>()
   const isReady = (): boolean => node.leaderNode() !== 0n
   let isOpen = patienceMs === 0 || isReady()
   let looks = Math.ceil(patienceMs / LOOK_MS)

@@ -1,5 +1,6 @@
 import type { AddressInfo, Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import type { ClientSocket } from '@kvorum/grpc'
 import { LIMITS } from '@kvorum/model'
 import { Listener, type ListenerTls } from '@kvorum/peer'
 import type { ClientPlace } from '../config/urls.js'
@@ -13,9 +14,9 @@ import { readAhead } from './readAhead.js'
  */
 export interface PortTargets {
   /** HTTP/2, with gRPC or without. */
-  readonly grpc: (socket: Socket) => void
+  readonly grpc: (socket: ClientSocket) => void
   /** HTTP/1.1. */
-  readonly http: (socket: Socket) => void
+  readonly http: (socket: ClientSocket) => void
 }
 
 /** What a port needs of TLS beyond its listener. */
@@ -46,7 +47,17 @@ const PREFACE = Buffer.from('PRI')
 
 export type Protocol = keyof PortTargets
 
-export class ClientPort {
+export interface Port {
+  /** The addresses: none of a file. Rejects with the system's error where the place cannot be bound. */
+  listen(place: ClientPlace): Promise<readonly AddressInfo[]>
+  readonly connections: number
+  /** No new connections from now on; those that have not spoken yet are closed. */
+  stopListening(): void
+  /** Cuts every connection that is left. */
+  destroy(): void
+}
+
+export class ClientPort implements Port {
   readonly #listener: Listener
   readonly #targets: PortTargets
   readonly #options: PortOptions
@@ -70,7 +81,6 @@ export class ClientPort {
     })
   }
 
-  /** The addresses: none of a file. Rejects with the system's error where the place cannot be bound. */
   async listen(place: ClientPlace): Promise<readonly AddressInfo[]> {
     if (place.kind === 'file') {
       await this.#listener.listenAt(place.path)
@@ -84,12 +94,10 @@ export class ClientPort {
     return this.#listener.connections
   }
 
-  /** No new connections from now on; those that have not spoken yet are closed. */
   stopListening(): void {
     this.#listener.stop()
   }
 
-  /** Cuts every connection that is left. */
   destroy(): void {
     void this.#listener.close()
   }

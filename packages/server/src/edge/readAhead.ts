@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 
 /** What has come on a connection that nobody owns yet. */
 export interface ReadAhead {
@@ -12,7 +12,7 @@ export interface ReadAhead {
  * Reads `socket` and shows all that has come, at once and whenever there is more, until it is handed over. A client
  * that ends the connection before, or lets `ms` pass, has lost it.
  */
-export function readAhead(socket: Socket, ms: number, look: (seen: Buffer, ahead: ReadAhead) => void): void {
+export function readAhead(socket: Duplex, ms: number, look: (seen: Buffer, ahead: ReadAhead) => void): void {
   let seen: Buffer = Buffer.alloc(0)
   const lost = (): void => {
     stop()
@@ -45,4 +45,4 @@ export function readAhead(socket: Socket, ms: number, look: (seen: Buffer, ahead
   read()
 }
 
-const next = (socket: Socket): Buffer | null => socket.read() as Buffer | null
+const next = (socket: Duplex): Buffer | null => socket.read() as Buffer | null

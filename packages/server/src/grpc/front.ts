@@ -1,5 +1,5 @@
-import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import type { ClientSocket } from '@kvorum/grpc'
 import type { Edge } from '../edge/edge.js'
 import { createLibraryGrpc } from './library/server.js'
 import { createOwnGrpc } from './own.js'
@@ -10,7 +10,7 @@ import type { GrpcTransport } from './transports.js'
  * that one transport can take another's place.
  */
 export interface GrpcFront {
-  readonly accept: (socket: Socket) => void
+  readonly accept: (socket: ClientSocket) => void
   /** Tells clients to go elsewhere and lets calls finish. */
   readonly drain: (graceMs: number) => void
   readonly close: () => void

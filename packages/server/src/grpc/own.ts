@@ -1,9 +1,9 @@
-import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { GrpcServer, type Call, type CallSink, type Head, type Status } from '@kvorum/grpc'
+import { GrpcServer, type Call, type CallSink, type ClientSocket, type Head, type Status } from '@kvorum/grpc'
 import { LIMITS, type KvError, type Result } from '@kvorum/model'
 import { remoteOf } from '@kvorum/peer'
 import { tokenOf } from '../auth/bearer.js'
+import { ThreadSocket } from '../connectionThread/threadSocket.js'
 import { UnaryCall, type Encoded } from '../edge/direct.js'
 import type { Edge } from '../edge/edge.js'
 import { openStream, type StreamWire } from '../edge/stream.js'
@@ -86,8 +86,7 @@ function metaOf({ head, socket }: Call, namesUsers: boolean): CallMeta {
   return (head.note ??= readMeta(head, socket, namesUsers)) as CallMeta
 }
 
-function readMeta(head: Head, socket: Socket, namesUsers: boolean): CallMeta {
-  const certificate = namesUsers && socket instanceof TLSSocket ? socket.getPeerCertificate() : null
+function readMeta(head: Head, socket: ClientSocket, namesUsers: boolean): CallMeta {
   return {
     requireLeader: head.get('hasleader') === 'true',
     clientVersion: head.get('client-api-version'),
@@ -95,8 +94,13 @@ function readMeta(head: Head, socket: Socket, namesUsers: boolean): CallMeta {
     remote: remoteOf(socket),
     host: socket.remoteAddress ?? 'unknown',
     token: tokenOf(head.get('token') || head.get('authorization')),
-    certificateName: certificate === null ? null : commonNameOf(certificate),
+    certificateName: namesUsers ? certificateNameOf(socket) : null,
   }
+}
+
+function certificateNameOf(socket: ClientSocket): string | null {
+  if (socket instanceof ThreadSocket) return socket.certificateName
+  return socket instanceof TLSSocket ? commonNameOf(socket.getPeerCertificate()) : null
 }
 
 const callerOf = ({ head, socket }: Call): Caller => ({

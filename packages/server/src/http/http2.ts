@@ -1,6 +1,5 @@
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { TLSSocket } from 'node:tls'
 import type { CallSink, Field, HttpCall } from '@kvorum/grpc'
 import { PipeEnd } from './pipe.js'
 
@@ -9,8 +8,7 @@ import { PipeEnd } from './pipe.js'
  * goes to it on a connection of its own, in memory.
  */
 export function overHttp2(call: HttpCall, accept: (connection: Duplex) => void): CallSink {
-  const { remoteAddress, remotePort } = call.socket
-  const encrypted = call.socket instanceof TLSSocket
+  const { remoteAddress, remotePort, encrypted = false } = call.socket
   const [near, far] = PipeEnd.pair({ remoteAddress, remotePort, encrypted })
   const request = requestOn(near, call)
   if (request === null) return refuse(call)

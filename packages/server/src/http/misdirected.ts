@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { ClientSocket } from '@kvorum/grpc'
 
 const TEXT = 'This address serves only gRPC. HTTP is at --listen-client-http-urls.\n'
 const ANSWER = [
@@ -14,7 +14,7 @@ const ANSWER = [
 const FAREWELL_MS = 1000
 
 /** Tells a client that speaks HTTP/1.1 to an address for gRPC where to go. */
-export function misdirect(socket: Socket): void {
+export function misdirect(socket: ClientSocket): void {
   // Closing with something unread would take the answer back.
   socket.resume()
   socket.end(ANSWER)

@@ -1,8 +1,7 @@
 import type { Server } from 'node:http'
-import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
-import { GrpcServer, type Status } from '@kvorum/grpc'
+import { GrpcServer, type ClientSocket, type Status } from '@kvorum/grpc'
 import { ETCD_API_VERSION, KVORUM_VERSION, refuse } from '@kvorum/model'
 import { gatewayError, wireError, type WireError } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
@@ -26,7 +25,7 @@ export interface HttpFront {
   /** HTTP/1.1. */
   readonly accept: (connection: Duplex) => void
   /** HTTP/2 without gRPC. */
-  readonly acceptHttp2: (socket: Socket) => void
+  readonly acceptHttp2: (socket: ClientSocket) => void
   /** Ends connections that are between two requests, and lets the others finish. */
   readonly drain: (graceMs: number) => void
   readonly close: () => Promise<void>

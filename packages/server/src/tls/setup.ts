@@ -1,15 +1,14 @@
 import type { PeerTls } from '@kvorum/peer'
 import type { ServerConfig } from '../config/config.js'
 import { accepted, type Parsed } from '../config/flag.js'
-import type { PortTls } from '../edge/port.js'
 import type { Logger } from '../logging.js'
 import { peerTlsOf } from './options.js'
-import { portTlsOf } from './port.js'
+import { portTlsOf, type ClientTls } from './port.js'
 import { CertificateSource, type SourceStatus } from './source.js'
 
 /** What a server has of TLS, for clients and for members. */
 export interface TlsSetup {
-  readonly port: PortTls | null
+  readonly port: ClientTls | null
   readonly peers: PeerTls | null
   /** Calls can tell who the client is by its certificate. */
   readonly namesUsers: boolean

@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { readAhead } from '../../edge/readAhead.js'
 import { patchAuthority } from './authority.js'
 
@@ -29,7 +29,7 @@ const ACK = 1
 const EMPTY_SETTINGS = Buffer.from([0, 0, 0, FRAME.settings, 0, 0, 0, 0, 0])
 
 /** Takes `socket` up to its first HEADERS, puts everything back, and tells. Says nothing if the socket ends first. */
-export function openHttp2(socket: Socket, ready: () => void): void {
+export function openHttp2(socket: Duplex, ready: () => void): void {
   let asked = false
   readAhead(socket, FRAME_MS, (seen, ahead) => {
     const handOver = (): void => {
