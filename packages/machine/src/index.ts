@@ -114,6 +114,7 @@ export {
   beginInstall,
   checkRow,
   clearScans,
+  pageRowsOf,
   finishInstall,
   inSnapshot,
   type ShardRows,

@@ -201,6 +201,10 @@ export const LIMITS = {
   catchUpEntries: 5_000,
   /** And no more bytes of them than this, however large the entries are. */
   catchUpBytes: 64 * MiB,
+  /** So many times as much is kept for a follower that is receiving a snapshot: without the entries since, it would need the next one. */
+  heldLogFactor: 16,
+  /** Snapshots of shards that a node installs at a time. */
+  installsMax: 4,
   /** Purgeable bytes that are worth a sync of the state store to be rid of. */
   snapshotBytes: 64 * MiB,
 

@@ -12,6 +12,7 @@ import { bindCommand, driveMembership } from './members/membershipDuty.js'
 import { tendRoster } from './members/roster.js'
 import { tendWays } from './members/ways.js'
 import { sayZone } from './members/zone.js'
+import { beginWaitingInstalls } from './replicas/installQueue.js'
 import { openMissing } from './replicas/missingReplicas.js'
 import { tendReplicas } from './replicas/replicas.js'
 import { driveInstall } from './replicas/snapshotInstall.js'
@@ -84,6 +85,7 @@ export function doDuties(turn: Turn): void {
   driveMerge(turn)
   driveBalance(turn)
   openMissing(turn)
+  beginWaitingInstalls(turn)
   retryUnplaced(turn)
   resumeUnlent(turn)
   tendAlarms(turn, share)

@@ -8,8 +8,8 @@ import { routeMessages } from './consensus/consensus.js'
 import { mayBeInLog } from './members/levels.js'
 import { mayLend } from './members/lentSessions.js'
 import { askReads, readsConfirmed } from './reads/reads.js'
+import { snapshotOffered } from './replicas/installQueue.js'
 import { leadershipLost, leadershipWon } from './replicas/leadership.js'
-import { beginInstall } from './replicas/snapshotInstall.js'
 import { beginStream } from './replicas/snapshotSend.js'
 import { retryWaiting } from './requests/dispatch.js'
 import {
@@ -46,7 +46,7 @@ export function collectReady(turn: Turn, group: Group, diskFree: boolean, upTo?:
     turn.out.readLog.push({ group: group.id, ...ready.fetch })
   }
   for (const replica of ready.snapshots) beginStream(turn, group, replica)
-  if (ready.install !== null) beginInstall(turn, group, ready.install)
+  if (ready.install !== null) snapshotOffered(turn, group, ready.install)
   return ready
 }
 

@@ -5,6 +5,7 @@ import {
   type Checksum,
   type GroupId,
   isAllKeys,
+  isEmptyRange,
   type KeyRange,
   LIMITS,
   MalformedError,
@@ -49,13 +50,19 @@ function scansOf({ group, range }: ShardRows, values: boolean): StoreScan[] {
   const rows: RowRange[] = [
     rowsOfKeys(TABLES.current, range),
     groupRows(group),
-    tableRows(TABLES.history),
-    allAttachments(),
+    ...(isEmptyRange(range) ? [] : [tableRows(TABLES.history), allAttachments()]),
     rowsOfKeys(TABLES.past, range),
   ]
   const page = { reverse: false, values, rowsMax: LIMITS.pageRowsMax, bytesMax: LIMITS.pageBytesMax }
   return rows.map(({ gte, lt }) => ({ gte, lt, ...page }))
 }
+
+/** History rows are small, and most of them may be of other shards: they are read in longer pages. */
+const HISTORY_PAGE_FACTOR = 8
+
+/** How many rows a page of one of these scans has, where `usual` is what other pages have. */
+export const pageRowsOf = ({ gte }: StoreScan, usual: number): number =>
+  gte[0] === TABLES.history ? HISTORY_PAGE_FACTOR * usual : usual
 
 /** Throws where the row is not what was written. Attachments have nothing that could be checked. */
 export function checkRow(checksum: Checksum, { key, value }: StoreRow): void {

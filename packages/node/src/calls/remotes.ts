@@ -32,6 +32,18 @@ export function isReadElsewhere(state: NodeState, id: GroupId): boolean {
   return (machine === undefined || machine.installing) && isElsewhere(state, id)
 }
 
+/** One of several shards that should have a replica here. The split that makes it has not been applied here yet. */
+const isMissing = (state: NodeState, id: GroupId): boolean =>
+  !state.groups.has(id) &&
+  state.shards.shards.length > 1 &&
+  state.shards.shards.some(({ group }) => group === id)
+
+/** Usually such a replica is there a moment later. On a node that is catching up it can take minutes, and no call waits for that. */
+export function isOverdue({ state, now }: Turn, id: GroupId, call: Call): boolean {
+  const hasWaited = now - call.arrived >= state.options.heartbeatMs || state.remotes.has(id)
+  return hasWaited && isMissing(state, id)
+}
+
 /** Sends the call where the shard's leader is, or lets it wait for one. */
 export function placeElsewhere(turn: Turn, group: GroupId, call: Call): void {
   if (call.done) return
@@ -55,7 +67,7 @@ export function placeElsewhere(turn: Turn, group: GroupId, call: Call): void {
 
 /** What a node answered to a request for a shard elsewhere. */
 export function noteRemote(state: NodeState, group: GroupId, node: NodeId, leads: boolean): void {
-  if (!isReadElsewhere(state, group)) return
+  if (!isReadElsewhere(state, group) && !isMissing(state, group)) return
   const remote = remoteOf(state, group)
   if (leads) {
     remote.leader = node

@@ -51,6 +51,8 @@ export const emptyGroup = (
   own: { guard: null, reclaim: null, compact: null, endDense: null, nextLevel: null, ceiling: null },
   checking: createChecking(maintenance),
   installing: null,
+  waitingOffer: null,
+  cleared: null,
   quarantined: null,
   repairs: createRepairs(),
   durableApplied: 0,

@@ -129,6 +129,8 @@ export function closeReplica(turn: Turn, group: Group): void {
   // A write that is under way may still end: nothing is applied by it.
   if (group.raft !== null) step(group.raft, { kind: 'stateLost' })
   group.installing = null
+  group.waitingOffer = null
+  group.cleared = null
   forgetState(group.machine)
   resetApplying(group.applying)
   sendElsewhere(turn, group)

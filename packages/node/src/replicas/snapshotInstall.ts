@@ -29,7 +29,7 @@ import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
 import { forgetState, keepFoundings, loadGroup } from '../state/groupMachine.js'
 import { nodeOfReplica } from '../state/membership.js'
-import { note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
+import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
 import { clearRows } from '../store/clearRows.js'
 import { afterNextSync, isWhole } from '../store/flush.js'
@@ -66,11 +66,12 @@ const REPEAT_MS = 1_000
 /** No chunk for this long: the attempt is given up and raft asks again. */
 const SILENCE_MS = 10_000
 
-export function beginInstall(
-  turn: Turn,
-  group: Group,
-  offer: { readonly from: ReplicaId; readonly base: LogBase },
-): void {
+export interface SnapshotOffer {
+  readonly from: ReplicaId
+  readonly base: LogBase
+}
+
+export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): void {
   const from = nodeOfReplica(group, offer.from)
   if (from === null || group.installing !== null || group.repairs.givenUp) return
   const { quarantined, rangeLost } = group
@@ -160,18 +161,22 @@ function clearKeys(turn: Turn, group: Group, installing: Installing): void {
     installing.phase = 'pulling'
     driveInstall(later, group)
   }
-  if (group.range === null) {
+  const { range } = group
+  if (range === null || range === group.cleared) {
     pull(turn)
     return
   }
   clearRows(turn, {
     group: group.id,
-    range: group.range,
+    range,
     goesOn: () => group.installing === installing,
     cleared: later => {
       installing.lastHeardAt = later.now
     },
-    done: pull,
+    done: later => {
+      group.cleared = range
+      pull(later)
+    },
   })
 }
 
@@ -218,6 +223,7 @@ export function receiveChunk(
   if (chunk.chunk !== installing.chunk) return
   if (!isSound(turn, group, from, chunk.rows)) return
   if (chunk.chunk === 0 && !fitsHere(turn, group, installing, chunk.meta)) return
+  group.cleared = null
   installing.asked = false
   installing.chunk++
   installing.stream = chunk.stream
@@ -302,6 +308,8 @@ function installed(turn: Turn, group: Group, meta: SnapshotMeta): void {
   // All of it is in the store, though no batch of this group's may follow for long.
   turn.state.flushing.flushed.set(group.id, { applied: machine.applied, whole: isWhole(group) })
   turn.state.counters.snapshotsInstalled++
+  // Another one may be waiting for its place.
+  hurryDuties(turn)
   if (machine.meta !== null) {
     mapApplied(turn.state, machine.meta.shards)
     rosterApplied(turn, machine.meta)

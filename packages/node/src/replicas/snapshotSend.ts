@@ -10,7 +10,7 @@ import {
   type StoreRow,
   type StoreScan,
 } from '@kvorum/model'
-import { checkRow, inSnapshot, loadMachine, snapshotScans } from '@kvorum/machine'
+import { checkRow, inSnapshot, loadMachine, pageRowsOf, snapshotScans } from '@kvorum/machine'
 import { decodeMetaRow, META_ROW, META_ROWS } from '@kvorum/placement'
 import { decodeConfig } from '@kvorum/raft'
 import { stepGroup } from '../consensus/consensus.js'
@@ -248,7 +248,8 @@ function* readChunk(
   const rows: StoreRow[] = []
   let bytes = 0
   while (source.scans.length > 0 && bytes < bytesMax) {
-    const scan = { ...source.scans[0]!, rowsMax, bytesMax: bytesMax - bytes }
+    const next = source.scans[0]!
+    const scan = { ...next, rowsMax: pageRowsOf(next, rowsMax), bytesMax: bytesMax - bytes }
     const { pages } = yield { gets: [], scans: [scan] }
     const page = pages[0]!
     for (const row of page.rows) {

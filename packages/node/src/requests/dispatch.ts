@@ -16,7 +16,7 @@ import { decodeMetaCommand, metaCommandLevel, routeRanges, shardOf } from '@kvor
 import { failCall, finishCall, openCall, type Call } from '../calls/calls.js'
 import { canForwardTo, forwardCall, takeBack } from '../calls/forwarding.js'
 import { callMoved } from '../calls/moved.js'
-import { isElsewhere, noteRemote, placeElsewhere } from '../calls/remotes.js'
+import { isElsewhere, isOverdue, noteRemote, placeElsewhere } from '../calls/remotes.js'
 import { awaitsMerge, hasKeysOf, learnRoute } from '../calls/routing.js'
 import { awaitLeader, enterStage } from '../calls/stages.js'
 import { moveLeader } from '../consensus/moveLeader.js'
@@ -196,7 +196,7 @@ function notHere(turn: Turn, id: GroupId, call: Call): void {
   // A hash is of the asked node's own rows; see hashing.ts.
   if (call.request.kind === 'hashKv') failCall(turn, call, 'unhealthy')
   else if (isAbsorbed(turn.state, id)) refuseAbsorbed(turn, call)
-  else if (isElsewhere(turn.state, id)) placeElsewhere(turn, id, call)
+  else if (isElsewhere(turn.state, id) || isOverdue(turn, id, call)) placeElsewhere(turn, id, call)
   else if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
   else turn.state.unplaced.push(call)
 }

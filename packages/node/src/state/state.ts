@@ -37,6 +37,7 @@ import type { RecentRevision } from '../reads/recentRevision.js'
 import type { Standing } from '../reads/standing.js'
 import type { Dormant } from '../replicas/dormant.js'
 import type { Replicas } from '../replicas/replicaRecords.js'
+import type { WaitingOffer } from '../replicas/installQueue.js'
 import type { Installing } from '../replicas/snapshotInstall.js'
 import type { SnapshotStream } from '../replicas/snapshotSend.js'
 import type { Stamping } from '../revisions/leaderRevisions.js'
@@ -290,6 +291,9 @@ export interface Group {
 
   // replicas
   installing: Installing | null
+  waitingOffer: WaitingOffer | null
+  /** The `range` that an install has cleared, while no row has been written since: the next attempt need not clear it again. */
+  cleared: KeyRange | null
 }
 
 /** One turn in progress. */

@@ -1,5 +1,5 @@
 import type { GroupId, KeyRange, StoreAnswer, StoreNeed, StorePage, StoreScan } from '@kvorum/model'
-import { clearScans, inSnapshot, overlayPut } from '@kvorum/machine'
+import { clearScans, inSnapshot, overlayPut, pageRowsOf } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
 import { runTask } from './tasks.js'
 
@@ -50,6 +50,9 @@ function clearPage(turn: Turn, clearing: Clearing, scans: StoreScan[]): void {
 }
 
 function* readPage(scan: StoreScan, rowsMax: number): Generator<StoreNeed, StorePage, StoreAnswer> {
-  const { pages } = yield { gets: [], scans: [{ ...scan, values: false, rowsMax }] }
+  const { pages } = yield {
+    gets: [],
+    scans: [{ ...scan, values: false, rowsMax: pageRowsOf(scan, rowsMax) }],
+  }
   return pages[0]!
 }

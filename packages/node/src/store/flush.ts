@@ -1,4 +1,4 @@
-import type { GroupId, Index, Millis, StoreWrite } from '@kvorum/model'
+import { LIMITS, type GroupId, type Index, type Millis, type StoreWrite } from '@kvorum/model'
 import { overlayBytes, overlayDrop, overlayFreeze } from '@kvorum/machine'
 import { purgeLog } from '@kvorum/raft'
 import { isCrowded } from '../consensus/beatOutbox.js'
@@ -193,5 +193,18 @@ function purge(turn: Turn, group: Group): void {
 /** The tail that stays is bounded twice, by entries and by bytes; of what is not in the store all stays. */
 function purgeableUpTo(turn: Turn, group: Group, held: Index): Index {
   const { catchUpEntries, catchUpBytes } = turn.state.options.limits
-  return Math.min(held, Math.max(held - catchUpEntries, purgeableByBytes(group.logBytes, catchUpBytes)))
+  const tail = Math.max(held - catchUpEntries, purgeableByBytes(group.logBytes, catchUpBytes))
+  return Math.min(held, tail, purgeableForSnapshots(turn.state, group))
+}
+
+/** A follower goes on from the index of its snapshot. The entries behind that stay while it is sent, and the disk has room. */
+function purgeableForSnapshots({ streams, diskRoom, options }: NodeState, group: Group): Index {
+  if (streams.size === 0 || diskRoom.room !== 'enough') return Infinity
+  let oldest = Infinity
+  for (const { group: sent, source } of streams.values())
+    if (sent === group && source !== null) oldest = Math.min(oldest, source.meta.index)
+  return Math.max(
+    oldest,
+    purgeableByBytes(group.logBytes, LIMITS.heldLogFactor * options.limits.catchUpBytes),
+  )
 }

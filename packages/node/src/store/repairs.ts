@@ -34,8 +34,8 @@ export function countDamage(turn: Turn, { id, repairs }: Group): void {
 export const isUnfilled = ({ repairs }: Group): boolean => repairs.told
 
 /** Done from time to time. Where no member has the data, nobody but the operator can bring it back. */
-export function noticeUnfilled(turn: Turn, { id, raft, installing, repairs }: Group): void {
-  if (raft === null || !raft.lost || installing !== null || repairs.givenUp) {
+export function noticeUnfilled(turn: Turn, { id, raft, installing, waitingOffer, repairs }: Group): void {
+  if (raft === null || !raft.lost || installing !== null || waitingOffer !== null || repairs.givenUp) {
     repairs.waitsSince = null
     repairs.told = false
     return
