@@ -1,19 +1,24 @@
 import t from 'tap'
 import {
+  encodeShardCommand,
   groupId,
   leaseId,
   LEVEL,
   NO_HEADER,
+  NO_LEASE,
+  rangesOf,
+  utf8,
   withHeader,
   type ClientRequest,
+  type Op,
   type SessionId,
 } from '@kvorum/model'
 import { runStep, storedGroups } from '@kvorum/machine'
 import { DEFAULT_BALANCE } from '@kvorum/node'
 import { merge, metaOf, reshape, split, startsAt, untilShards, valuesAt } from './merges.js'
 import type { MiniCluster, MiniNode, MiniOptions } from './miniCluster.js'
-import { put, reply } from './requests.js'
-import { revisionOf, threeShards } from './threeShards.js'
+import { ALL, get, pairs, put, reply } from './requests.js'
+import { heldLocks, revisionOf, threeShards } from './threeShards.js'
 
 const LEASE = leaseId(7n)
 const BALANCE = {
@@ -100,6 +105,25 @@ function putIn(session: SessionId, sequence: number, key: string): ClientRequest
   }
 }
 
+function putsIn(
+  session: SessionId,
+  sequence: number,
+  keys: readonly string[],
+  acknowledgedBelow = 1,
+): ClientRequest {
+  const plain = {
+    value: utf8('once'),
+    lease: NO_LEASE,
+    prevKv: false,
+    ignoreValue: false,
+    ignoreLease: false,
+  }
+  const success = keys.map((key): Op => ({ kind: 'put', key: utf8(key), ...plain }))
+  const op: Op = { kind: 'txn', compares: [], success, failure: [] }
+  const header = { ...NO_HEADER, session: { session, sequence, acknowledgedBelow } }
+  return { kind: 'write', ranges: rangesOf(op), command: encodeShardCommand({ kind: 'write', op }, header) }
+}
+
 t.test('Answers of a session and keys of a lease are merged all the way into their home', async t => {
   const { cluster, node } = started()
   const write = putIn(openSession(node), 1, 'x')
@@ -111,6 +135,28 @@ t.test('Answers of a session and keys of a lease are merged all the way into the
   }
   reply(cluster.ask(node, { kind: 'leaseRevoke', id: LEASE }))
   t.equal(valuesAt(node), 'a=1 k=1 x=once')
+})
+
+t.test('A write over two shards is not repeated when it is sent again after their merge', async t => {
+  const { cluster, node } = started()
+  const session = openSession(node)
+  const write = putsIn(session, 1, ['l', 'y'])
+  const first = revisionOf(cluster.ask(node, write))
+  reshape(cluster, merge(2, 3), 2)
+  for (const asked of cluster.nodes) t.equal(revisionOf(cluster.ask(asked, write)), first)
+  const next = putsIn(session, 2, ['m', 'z'])
+  const second = revisionOf(cluster.ask(node, next))
+  t.ok(second > first, 'a new write is carried out')
+  t.equal(revisionOf(cluster.ask(node, next)), second)
+  t.equal(heldLocks(cluster), 0)
+  reshape(cluster, split('j'), 3)
+  t.equal(revisionOf(cluster.ask(node, write)), first, 'also in a shard that was split off since')
+  reply(cluster.ask(node, putsIn(session, 3, ['a', 'x'], 3)))
+  t.notOk(
+    cluster.ask(node, write).ok,
+    'a late copy is refused once only the home knows that it was acknowledged',
+  )
+  t.match(pairs(cluster.ask(node, get(ALL))).join(), new RegExp(`l=once@${first},m=once@${second}`))
 })
 
 t.test('A session also ends in a shard that got it by a merge and a split', async t => {

@@ -36,6 +36,7 @@ import { inOracleMode, isAbsorbed, leaderNode, leads, levelInUse } from '../stat
 import type { Group, Turn } from '../state/state.js'
 import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
+import { askHome, mustAskHome } from '../transactions/homeAnswers.js'
 import { borrowSession, lacksSession, LENDS_FROM_LEVEL, lendSession } from '../transactions/lending.js'
 import { isOfSeveralShards } from '../transactions/shares.js'
 import { queueFollow } from '../watch/follows.js'
@@ -367,6 +368,10 @@ function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
   }
   if (lacksSession(group, call.request)) {
     borrowSession(turn, group, call)
+    return
+  }
+  if (mustAskHome(turn.state, group, call)) {
+    askHome(turn, group, call)
     return
   }
   const guarded = refusedByGuard(group, call, turn.state.options.limits)

@@ -10,8 +10,10 @@ import {
   META_GROUP,
   NO_HEADER,
   refuse,
+  type CommandHeader,
   type ErrorCode,
   type GroupId,
+  type KeptReply,
   type KeyRange,
   type KvError,
   type Millis,
@@ -134,7 +136,7 @@ const newPart = (
   answers: null,
 })
 
-function authorityOf({ request }: Call) {
+export function authorityOf({ request }: Call): Partial<CommandHeader> {
   const { authority } = request
   if (authority === undefined) return {}
   return authority.writable === null
@@ -323,9 +325,7 @@ function answer(turn: Turn, running: Running, committed: boolean): void {
   }
   call.mayHaveEffect = false
   if (running.known !== null) {
-    const { revision, result } = running.known
-    if (result.ok) answerCall(turn, call, { revision, term: oracleTerm(turn.state) }, result.value)
-    else finishCall(turn, call, result)
+    answerAsKept(turn, call, running.known)
     return
   }
   // What judges the write of a session is told when its home has kept it, and says so.
@@ -334,6 +334,11 @@ function answer(turn: Turn, running: Running, committed: boolean): void {
     return
   }
   tryAgain(turn, running)
+}
+
+export function answerAsKept(turn: Turn, call: Call, { revision, result }: KeptReply): void {
+  if (result.ok) answerCall(turn, call, { revision, term: oracleTerm(turn.state) }, result.value)
+  else finishCall(turn, call, result)
 }
 
 /** Not before all shards have ended this try: a slow one would get more of them than it can carry out. */

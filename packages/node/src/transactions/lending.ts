@@ -78,7 +78,7 @@ function goOn(turn: Turn, call: Call, result: ClientResult): void {
   else goOnLater(turn, call)
 }
 
-const goOnLater = (turn: Turn, call: Call): void =>
+export const goOnLater = (turn: Turn, call: Call): void =>
   after(turn, RETRY_MS, later => {
     if (!call.done) later.routing.push(call)
   })

@@ -28,6 +28,8 @@ export interface TransactionDuty {
   readonly running: Map<number, Running>
   /** Writes that wait until their shard has the session, by both. */
   readonly borrowing: Map<string, Call[]>
+  /** Writes to which their session's home has no answer, with the shape that their shard had then; see homeAnswers.ts. */
+  readonly newToHome: WeakMap<Call, string>
   /** To be done again, after a while. */
   waiting: readonly { readonly due: Millis; readonly run: (turn: Turn) => void }[]
 }
@@ -90,5 +92,6 @@ export const createTransactionDuty = (coordinator: Incarnation, first: number): 
   nextSequence: first,
   running: new Map(),
   borrowing: new Map(),
+  newToHome: new WeakMap(),
   waiting: [],
 })
