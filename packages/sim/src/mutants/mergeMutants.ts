@@ -73,4 +73,13 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     profile: 'merges',
     seeds: [1],
   },
+  {
+    id: 'M75',
+    title: 'a merged shard does not ask the home whether a write was carried out over both halves',
+    file: 'node/dist/requests/dispatch.js',
+    text: 'mustAskHome(turn.state, group, call)',
+    replacement: 'false',
+    profile: 'resends',
+    seeds: [9],
+  },
 ]

@@ -6,6 +6,7 @@ import {
   withBrokenDisks,
   withMerges,
   withPairs,
+  withResends,
   withUpgrades,
   type ShardFaults,
 } from './shardFaults.js'
@@ -52,6 +53,7 @@ export type ProfileName =
   | 'shardUpgrades'
   | 'merges'
   | 'pairs'
+  | 'resends'
   | 'stalls'
   | 'overload'
 
@@ -295,6 +297,8 @@ export function applyProfile(
       return sharded(withBrokenClocks)
     case 'merges':
       return sharded(withMerges, ['shards', 'moves', 'sessions'])
+    case 'resends':
+      return sharded(withResends, ['sessions'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
@@ -475,4 +479,5 @@ export const PROFILES: readonly ProfileName[] = [
   'overload',
   'merges',
   'pairs',
+  'resends',
 ]

@@ -111,3 +111,21 @@ export const withPairs: ShardFaults = (base, random) => {
     faults: { ...faults, membership: { every: SECOND / 2, lastsMax: SECOND } },
   }
 }
+
+/** Shards are split and merged between two sendings of one write. */
+export const withResends: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = lighten(base, random)
+  return {
+    ...base,
+    cluster: { ...cluster, splitEvery: SECOND, mergeEvery: SECOND / 2 },
+    workload: {
+      ...workload,
+      kinds: ['sessions'],
+      clients: 8,
+      rate: 20,
+      safetyTime: 20 * SECOND,
+      losesAnswers: true,
+    },
+    faults: { ...faults, crash: { ...faults.crash, every: faults.crash.every * 4 } },
+  }
+}

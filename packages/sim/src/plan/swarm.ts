@@ -141,6 +141,8 @@ export interface WorkloadOptions {
   readonly sessionsAcross: boolean
   /** Clients give up their session now and then, and open another. */
   readonly sessionsEnd: boolean
+  /** Half of the answers to writes of sessions are lost, and the client is slow to send the write again. */
+  readonly losesAnswers?: boolean
   /** Lists and accounts of one transaction lie in all groups; else there are no accounts. */
   readonly listsAcross: boolean
   /** A compaction about this often; 0 is never. */

@@ -30,6 +30,7 @@ export type Outcome =
 /** One write of a session is given up after this many. */
 export const SENDINGS_MAX = 12
 export const SEND_AGAIN_AFTER_MAX = 300 * MILLISECOND
+const LOST_ANSWER_AFTER_MAX = 1_000 * MILLISECOND
 
 /** One virtual client: one request at a time, at one node until that disappoints it. */
 export class Client {
@@ -102,6 +103,10 @@ export class Client {
     const send = (): void => {
       sendings++
       this.ask(request, outcome => {
+        if (sendings === 1 && outcome.kind === 'ok' && this.#losesAnswer()) {
+          this.cluster.schedule.after(this.random.int(MILLISECOND, LOST_ANSWER_AFTER_MAX), 'sendAgain', send)
+          return
+        }
         const doubtful =
           outcome.kind === 'fail' && sendings > 1 && (outcome.code === 'refused' || !isJudged(outcome.code))
         // Servers may have sent it again themselves.
@@ -113,6 +118,10 @@ export class Client {
       })
     }
     send()
+  }
+
+  #losesAnswer(): boolean {
+    return this.cluster.plan.swarm.workload.losesAnswers === true && this.random.chance(0.5)
   }
 
   /** A request of keys, recorded in the history of its group. */
