@@ -6,6 +6,7 @@ import {
   LEVEL,
   NO_HEADER,
   NO_LEASE,
+  pointRange,
   rangesOf,
   utf8,
   withHeader,
@@ -135,6 +136,28 @@ t.test('Answers of a session and keys of a lease are merged all the way into the
   }
   reply(cluster.ask(node, { kind: 'leaseRevoke', id: LEASE }))
   t.equal(valuesAt(node), 'a=1 k=1 x=once')
+})
+
+t.test('Writes behind the freeze that never commit go to the merged shard', async t => {
+  const { cluster, node } = started()
+  const right = cluster.leaderOf(3)!.state.groups.get(groupId(3))!
+  const isFrozen = (): boolean => right.machine.revisions.transactions.frozen === true
+  cluster.isLost = parcel =>
+    isFrozen() && parcel.kind === 'raft' && parcel.group === right.id && parcel.message.kind === 'appendReply'
+  node.request(merge(2, 3))
+  const sent: [MiniNode, number][] = []
+  while (!isFrozen()) {
+    for (const each of cluster.nodes) sent.push([each, each.request(put('y', '2'))])
+    cluster.run(1)
+  }
+  cluster.until(() => right.proposals.size > 0)
+  untilShards(cluster, 2)
+  cluster.until(() => sent.every(([asked, id]) => asked.results.has(id)))
+  t.strictSame(
+    sent.map(([asked, id]) => asked.results.get(id)!).filter(({ ok }) => !ok),
+    [],
+  )
+  t.match(reply(cluster.ask(node, get(pointRange(utf8('y'))))), { op: { kvs: [{ version: sent.length }] } })
 })
 
 t.test('A write over two shards is not repeated when it is sent again after their merge', async t => {

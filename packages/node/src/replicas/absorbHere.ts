@@ -1,6 +1,7 @@
 import type { AbsorbCommand, GroupId } from '@kvorum/model'
 import type { Machine } from '@kvorum/machine'
 import { termAt } from '@kvorum/raft'
+import { callMoved } from '../calls/moved.js'
 import { stepGroup } from '../consensus/consensus.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
@@ -50,8 +51,19 @@ export function absorbHere(turn: Turn, left: Group, right: GroupId): void {
   left.range = left.machine.shard!.range
   left.applying.lacksRightSince = null
   left.refusesPreparesUntil = 0
-  dissolve(turn, turn.state.groups.get(right)!)
+  const absorbed = turn.state.groups.get(right)!
+  moveWrites(turn, absorbed)
+  dissolve(turn, absorbed)
   restartMerged(turn, left)
   note(turn, 'info', 'Shards merged', { group: left.id, right })
   hurryDuties(turn)
+}
+
+/** They are behind the freeze in its log: committed or not, no replica carries them out. */
+function moveWrites(turn: Turn, frozen: Group): void {
+  for (const [index, { call }] of frozen.proposals.entries()) {
+    if (call.stamp === null) continue
+    frozen.proposals.delete(index)
+    callMoved(turn, frozen, call)
+  }
 }
