@@ -1,6 +1,7 @@
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,7 +21,8 @@ const env = Object.fromEntries(
 /** Outside of this checkout: Node.js would find there what is not installed. */
 export function emptyFolder(t: Test): string {
   const folder = mkdtempSync(join(tmpdir(), 'kvorum-install-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+  // A node that has freed its port may still be closing its files.
+  t.teardown(() => rm(folder, { recursive: true, force: true, maxRetries: 10 }))
   writeFileSync(join(folder, 'package.json'), '{ "private": true }\n')
   return folder
 }

@@ -373,7 +373,7 @@ t.test('watch: a client that does not read holds back its own stream only', t =>
     await caller.call(PUT, { key: bytes('other'), value: bytes('1') })
     t.ok(stream!.waitingBytes > 4 * 1024 * 1024, 'most of it is not consumed')
     slow.call.resume()
-    await until(() => stream!.waitingBytes === 0, 'the client to catch up')
+    await until(() => stream!.waitingBytes === 0 && slow.got.length >= 9, 'the client to catch up')
     t.equal(slow.got.length, 9)
     slow.call.pause()
     // A hub that does not stop where it should.
