@@ -194,10 +194,15 @@ export class SimTransport implements NetworkPort {
     this.#network.close(connection, this.#self)
   }
 
+  /**
+   * Production keeps one connection of a peer, so that of an earlier start speaks only after it has replaced the present one. The
+   * peer then dials again, and introduces itself anew.
+   */
   #refuse(to: NodeId, { identity, reason }: Parcel & { readonly kind: 'refused' }): void {
     for (const [connection, accepted] of [...this.#accepted]) {
-      if (accepted.from === to && accepted.identity?.nonce === identity.nonce)
-        this.#turnAway(connection, reason)
+      if (accepted.from !== to) continue
+      if (accepted.identity?.nonce === identity.nonce) this.#turnAway(connection, reason)
+      else if (reason === 'olderDirectory') this.#hangUp(connection)
     }
   }
 
