@@ -117,6 +117,7 @@ export {
   pageRowsOf,
   finishInstall,
   inSnapshot,
+  isSharedScan,
   type ShardRows,
   snapshotScans,
 } from './replica/snapshot.js'

@@ -137,6 +137,6 @@ export function read<Result>(shard: Shard, make: (reader: Reader) => Step<Result
 
 export function purge(shard: Shard, pagesMax = Infinity): void {
   for (let page = 0; page < pagesMax && hasPhysicalCompaction(shard.machine); page++) {
-    drive(shard, compactPhysically(shard.machine, shard.overlay))
+    drive(shard, compactPhysically([shard.machine], shard.overlay))
   }
 }

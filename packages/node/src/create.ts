@@ -32,6 +32,7 @@ import { runTask } from './store/tasks.js'
 import { createTransactionDuty } from './transactions/state.js'
 import { createAlarmDuty } from './upkeep/alarms.js'
 import { createCompactionDuty } from './upkeep/autoCompaction.js'
+import { createCompactionPass } from './upkeep/compaction.js'
 import { createSlowness } from './upkeep/slowness.js'
 import { createHub, createShardHub } from './watch/hub.js'
 import { createPooledAsks } from './revisions/pooledAsks.js'
@@ -76,8 +77,10 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     beats: createBeats(),
     calls: createCalls(firstIdOf(initial.identity.boot)),
     tasks: new Map(),
+    sharedClearing: [],
     alarms: createAlarmDuty(),
     compactions: createCompactionDuty(),
+    compactionPass: createCompactionPass(),
     slowness: createSlowness(),
     balancing: createBalancing(),
     loads: createShardLoads(),

@@ -46,7 +46,7 @@ import { driveFlush, stored } from './store/flush.js'
 import { quarantine } from './store/quarantine.js'
 import { fetched } from './store/tasks.js'
 import { driveTransactions, nextTransactionDue } from './transactions/coordinate.js'
-import { driveCompaction } from './upkeep/compaction.js'
+import { driveCompactionPass, noticeCompaction } from './upkeep/compaction.js'
 import { heardSlow } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
 import { hasNews } from './watch/news.js'
@@ -103,6 +103,7 @@ function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void):
   driveFlush(it)
   driveWatchers(it)
   settle(it)
+  driveCompactionPass(it)
   sendBeats(it)
   skipMovedTimers(it)
   if (hasNews(state) || state.authFences.moved) it.out.again = true
@@ -340,7 +341,7 @@ function settle(it: Turn): void {
       driveApply(it, group)
       driveHidden(it, group)
       driveFollows(it, group)
-      driveCompaction(it, group)
+      noticeCompaction(it, group)
     }
   }
 }

@@ -210,6 +210,8 @@ export class MiniNode {
   level: Level = FIRST_LEVEL
   #boot = 1
   readonly rows = new Map<string, StoreRow>()
+  /** How many rows its scans have returned, by the first byte of their keys. */
+  readonly rowsScanned = new Map<number, number>()
   state: NodeState
   up = true
   /** Why it ended itself. */
@@ -476,6 +478,8 @@ export class MiniNode {
       .filter(({ key }) => compareBytes(key, gte) >= 0 && compareBytes(key, lt) < 0)
       .sort((a, b) => compareBytes(a.key, b.key) * (reverse ? -1 : 1))
       .map(row => (values ? row : { key: row.key, value: new Uint8Array(0) }))
+    const table = gte[0] ?? 0
+    this.rowsScanned.set(table, (this.rowsScanned.get(table) ?? 0) + Math.min(rows.length, rowsMax))
     return { rows: rows.slice(0, rowsMax), more: rows.length > rowsMax }
   }
 }

@@ -1,4 +1,4 @@
-import { compareBytes, EMPTY, LIMITS, rangeContains, type Revision } from '@kvorum/model'
+import { compareBytes, EMPTY, LIMITS, type Revision } from '@kvorum/model'
 import { createReader } from '../reads/reader.js'
 import { CorruptRecordError } from '../rows/corrupt.js'
 import { type Overlay, overlayPut, overlaySnapshot } from '../rows/overlay.js'
@@ -9,11 +9,15 @@ import { scanRows } from '../rows/view.js'
 import { purgeRow } from '../state/groupRows.js'
 import type { Machine } from '../state/machine.js'
 import { versionCharge } from '../state/quota.js'
+import { historyByShard, historyPageRows, type HistoryRow } from './sharedHistory.js'
 
 /**
- * Removes one page of what nobody can read since the last compaction; true: there is more. One at a time per
- * shard. Not part of the replicated state: replicas do it at their own pace, and nothing that is visible at or
- * above the compact revision R depends on it.
+ * Removes one page of what nobody can read since the last compaction, and returns the shards that wrote rows for it. One page
+ * at a time for all shards of a store: their history rows lie together, and are read once for all of them. The shard that is
+ * furthest behind chooses the page, so the others wait for it, and then go on with it.
+ *
+ * Not part of the replicated state: replicas do it at their own pace, and nothing that is visible at or above the compact
+ * revision R depends on it.
  *
  * The history rows say what to remove, no version has to be read:
  *
@@ -24,38 +28,64 @@ import { versionCharge } from '../state/quota.js'
  * What is over is counted, each version once: the total decides how much of the quota is free again. Deletions at R
  * count with R although their rows stay: whoever deletes everything at once has room again, without a further write.
  */
-export function* compactPhysically(machine: Machine, overlay: Overlay): Step<boolean> {
-  if (!beginPage(machine)) return false
-  const { target, cursor } = machine.purge
-  const { view } = createReader(machine, overlaySnapshot(overlay))
-  const scan = { gte: cursor, lt: historyStart(target + 1), reverse: false, values: true }
-  const page = (yield* scanRows(view, [
-    { ...scan, rowsMax: LIMITS.pageRowsMax, bytesMax: LIMITS.pageBytesMax },
-  ]))[0]!
-  // A merge has begun anew, for the keys of both shards.
-  if (machine.purge.cursor !== cursor) return true
+export function* compactPhysically(machines: readonly Machine[], overlay: Overlay): Step<Machine[]> {
+  const begun = machines.filter(beginPage).map(machine => ({ machine, from: machine.purge.cursor }))
+  if (begun.length === 0) return []
+  const { view } = createReader(begun[0]!.machine, overlaySnapshot(overlay))
+  const gte = begun.map(({ from }) => from).reduce(lesser)
+  const lt = historyStart(Math.max(...begun.map(({ machine }) => machine.purge.target)) + 1)
+  const size = { rowsMax: historyPageRows(begun.length), bytesMax: LIMITS.pageBytesMax }
+  const page = (yield* scanRows(view, [{ gte, lt, reverse: false, values: true, ...size }]))[0]!
+  // With another cursor a merge has begun anew, for the keys of both shards.
+  const shards = begun
+    .filter(({ machine, from }) => machine.purge.cursor === from)
+    .map(({ machine }) => machine)
+  const rows = historyByShard(shards, page.rows)
+  return shards.filter(machine => removePage(machine, overlay, rows.get(machine) ?? [], page.next ?? lt))
+}
+
+const lesser = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) <= 0 ? a : b)
+
+/** `rows`: all that the shard has on a page which ends at `pageEnd`. False: nothing was written. */
+function removePage(
+  machine: Machine,
+  overlay: Overlay,
+  rows: readonly HistoryRow[],
+  pageEnd: Uint8Array,
+): boolean {
   // A split may have begun the count anew while the page was fetched.
-  let { freed } = machine.purge
-  const { counted } = machine.purge
-  for (const row of page.rows) {
-    const at = parseHistoryKey(row.key)
-    if (at === null) throw new CorruptRecordError(row.key, 'not a history row')
-    if (!rangeContains(machine.range, at.key)) continue
-    const { kind, prev, prevBytes } = decodeHistory(machine.checksum, row.key, row.value)
-    if (prev !== 0) overlayPut(overlay, { key: pastKey(at.key, prev), value: null })
-    machine.counts.compactedVersions += prev !== 0 ? 1 : 0
-    const tombstone = kind === 'delete' ? versionCharge(at.key.length, 0) : 0
-    if (compareBytes(row.key, counted) >= 0) freed += prevBytes + tombstone
-    if (at.revision === target) continue
-    if (kind === 'delete') overlayPut(overlay, { key: pastKey(at.key, at.revision), value: null })
-    machine.counts.compactedVersions += kind === 'delete' ? 1 : 0
+  const { target, cursor, counted, freed } = machine.purge
+  if (compareBytes(pageEnd, cursor) <= 0) return false
+  const end = historyStart(target + 1)
+  const seen = lesser(end, pageEnd)
+  const due = rows.filter(({ row, at }) => at.revision <= target && compareBytes(row.key, cursor) >= 0)
+  machine.purge = {
+    target,
+    cursor: seen === end ? EMPTY : seen,
+    counted: compareBytes(seen, counted) > 0 ? seen : counted,
+    freed: due.reduce((sum, row) => sum + removeChange(machine, overlay, row), freed),
+  }
+  // After a restart, pages with only other shards' rows are simply read again.
+  if (due.length === 0 && seen !== end) return false
+  overlayPut(overlay, purgeRow(machine, machine.purge))
+  return true
+}
+
+/** Returns the bytes that it frees, unless they have been counted. */
+function removeChange(machine: Machine, overlay: Overlay, { row, at }: HistoryRow): number {
+  const { target, counted } = machine.purge
+  const { kind, prev, prevBytes } = decodeHistory(machine.checksum, row.key, row.value)
+  const removeVersion = (revision: Revision): void => {
+    overlayPut(overlay, { key: pastKey(at.key, revision), value: null })
+    machine.counts.compactedVersions++
+  }
+  if (prev !== 0) removeVersion(prev)
+  if (at.revision < target) {
+    if (kind === 'delete') removeVersion(at.revision)
     overlayPut(overlay, { key: row.key, value: null })
   }
-  const seen = page.next ?? historyStart(target + 1)
-  const further = compareBytes(seen, counted) > 0 ? seen : counted
-  machine.purge = { target, cursor: page.next ?? EMPTY, counted: further, freed }
-  overlayPut(overlay, purgeRow(machine, machine.purge))
-  return hasPhysicalCompaction(machine)
+  if (compareBytes(row.key, counted) < 0) return 0
+  return prevBytes + (kind === 'delete' ? versionCharge(at.key.length, 0) : 0)
 }
 
 /** What `freed` comes to when all that is compacted has been removed. Removes nothing; for a shard with all keys. */

@@ -30,6 +30,7 @@ import {
   TABLES,
 } from '../rows/rowKeys.js'
 import { checkSeal, openRow, sealedRow } from '../rows/seal.js'
+import { HISTORY_PAGE_FACTOR } from './sharedHistory.js'
 
 /** What names the rows of a shard. */
 export interface ShardRows {
@@ -57,8 +58,8 @@ function scansOf({ group, range }: ShardRows, values: boolean): StoreScan[] {
   return rows.map(({ gte, lt }) => ({ gte, lt, ...page }))
 }
 
-/** History rows are small, and most of them may be of other shards: they are read in longer pages. */
-const HISTORY_PAGE_FACTOR = 8
+/** Whether rows of all shards lie in what this scan reads. */
+export const isSharedScan = ({ gte }: StoreScan): boolean => gte[0] === TABLES.history || isAttachment(gte)
 
 /** How many rows a page of one of these scans has, where `usual` is what other pages have. */
 export const pageRowsOf = ({ gte }: StoreScan, usual: number): number =>

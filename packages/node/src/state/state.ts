@@ -46,6 +46,7 @@ import type { Balancing } from '../shards/balanceView.js'
 import type { Demand } from '../shards/demand.js'
 import type { ShardLoads } from '../shards/shardLoads.js'
 import type { UnderWay } from '../shards/shardOperations.js'
+import type { ClearingPass } from '../store/clearRows.js'
 import type { DiskRoom } from '../store/diskRoom.js'
 import type { Flushing } from '../store/flush.js'
 import type { LogBytes } from '../store/logBytes.js'
@@ -57,7 +58,7 @@ import type { Orphans } from '../transactions/orphanState.js'
 import type { TransactionDuty } from '../transactions/state.js'
 import type { AlarmDuty } from '../upkeep/alarms.js'
 import type { CompactionDuty } from '../upkeep/autoCompaction.js'
-import type { Compacting } from '../upkeep/compaction.js'
+import type { Compacting, CompactionPass } from '../upkeep/compaction.js'
 import type { Slowness } from '../upkeep/slowness.js'
 import type { Hub } from '../watch/hub.js'
 import type { Applying } from './applying.js'
@@ -110,6 +111,7 @@ export interface NodeState {
   readonly storeInDoubt: boolean
   readonly diskRoom: DiskRoom
   readonly tasks: Map<number, Task>
+  readonly sharedClearing: ClearingPass
 
   // watch
   readonly hub: Hub
@@ -158,6 +160,7 @@ export interface NodeState {
   // upkeep
   readonly alarms: AlarmDuty
   readonly compactions: CompactionDuty
+  readonly compactionPass: CompactionPass
   readonly slowness: Slowness
 
   // replicas

@@ -1,51 +1,91 @@
-import { compactPhysically, hasPhysicalCompaction, overlayBytes, reclaimable } from '@kvorum/machine'
+import {
+  compactPhysically,
+  hasPhysicalCompaction,
+  overlayBytes,
+  reclaimable,
+  type Machine,
+} from '@kvorum/machine'
 import { encodeReply } from '@kvorum/model'
 import { answerCall, type Call } from '../calls/calls.js'
 import { termOf } from '../state/headers.js'
-import type { Group, Turn } from '../state/state.js'
+import type { Group, NodeState, Turn } from '../state/state.js'
 import { runTask } from '../store/tasks.js'
 import { driveReclaim } from './alarms.js'
 
 /**
- * Removing compacted history from the store, page by page, in the background. It yields to everything else:
- * one page at a time, and none while the overlay is half full.
+ * Removing compacted history from the store, page by page, in the background, in one pass for all shards of the node. It
+ * yields to everything else: one page at a time, and none while the overlay is half full.
  */
-export interface Compacting {
+export interface CompactionPass {
   busy: boolean
+  /** Shards that have something to remove. */
+  readonly groups: Set<Group>
+}
+
+export const createCompactionPass = (): CompactionPass => ({ busy: false, groups: new Set() })
+
+export interface Compacting {
   /** Clients that asked to be answered when it is really gone. */
   waiting: { readonly call: Call; readonly revision: number }[]
 }
 
-export const createCompacting = (): Compacting => ({ busy: false, waiting: [] })
+export const createCompacting = (): Compacting => ({ waiting: [] })
 
-export function driveCompaction(turn: Turn, group: Group): void {
-  const { compacting, machine } = group
-  const { shard } = machine
-  if (shard === null || compacting.busy || machine.installing || group.quarantined !== null) return
-  if (!hasPhysicalCompaction(shard)) {
-    // Whoever waits for the rows to be gone waits for the room as well.
-    if (reclaimable(shard) === null) answerWaiting(turn, group)
-    return
-  }
-  const { overlay, options } = turn.state
+/** When the group is settled. */
+export function noticeCompaction(turn: Turn, group: Group): void {
+  const shard = usableShard(group)
+  if (shard === null) return
+  if (hasPhysicalCompaction(shard)) turn.state.compactionPass.groups.add(group)
+  // Whoever waits for the rows to be gone waits for the room as well.
+  else if (reclaimable(shard) === null) answerWaiting(turn, group)
+}
+
+const usableShard = ({ machine, quarantined }: Group): Machine | null =>
+  machine.installing || quarantined !== null ? null : machine.shard
+
+/** Begins the next page, if there is one and it may begin. */
+export function driveCompactionPass(turn: Turn): void {
+  const { compactionPass: pass, overlay, options } = turn.state
+  if (pass.busy || pass.groups.size === 0) return
   if (overlayBytes(overlay) * 2 > options.limits.overlayBytesMax) return
-  compacting.busy = true
+  const groups = stillCompacting(turn.state)
+  if (groups.size === 0) return
+  const ids = [...groups.values()].map(({ id }) => id)
+  pass.busy = true
   runTask(turn, {
-    group: group.id,
+    group: ids[0]!,
+    groups: ids,
     view: null,
-    step: compactPhysically(shard, overlay),
-    done: later => {
-      compacting.busy = false
-      driveReclaim(later, group)
-      later.state.flushing.dirty.add(group)
-      later.state.unsettled.add(group)
-      later.out.again = true
+    step: compactPhysically([...groups.keys()], overlay),
+    done: (later, written) => {
+      pass.busy = false
+      for (const shard of written) pageRemoved(later, groups.get(shard)!, shard)
     },
-    failed: () => {
-      compacting.busy = false
+    failed: later => {
+      pass.busy = false
+      // A damaged row ends the page, which some of the shards may have finished.
+      for (const [shard, group] of groups) if (usableShard(group) === shard) pageRemoved(later, group, shard)
     },
     holdsLayers: true,
   })
+}
+
+/** Those that are done, damaged or gone leave the pass. */
+function stillCompacting({ compactionPass: pass, groups }: NodeState): Map<Machine, Group> {
+  const found = new Map<Machine, Group>()
+  for (const group of pass.groups) {
+    const shard = groups.get(group.id) === group ? usableShard(group) : null
+    if (shard !== null && hasPhysicalCompaction(shard)) found.set(shard, group)
+    else pass.groups.delete(group)
+  }
+  return found
+}
+
+function pageRemoved(turn: Turn, group: Group, shard: Machine): void {
+  turn.state.flushing.dirty.add(group)
+  if (hasPhysicalCompaction(shard)) return
+  driveReclaim(turn, group)
+  turn.touched.add(group)
 }
 
 function answerWaiting(turn: Turn, group: Group): void {
