@@ -9,6 +9,7 @@ import {
   type Revision,
   type StoreRow,
   type StoreScan,
+  successor,
 } from '@kvorum/model'
 import { CorruptRecordError } from '../rows/corrupt.js'
 import type { MergedPage } from '../rows/mergePage.js'
@@ -175,6 +176,7 @@ function* nextOfBoth(view: View, cursor: KeyCursor): Step<KeyValue[]> {
   const { current, past } = yield* pagesOfBoth(view, cursor)
   const found: KeyValue[] = []
   const fromPast = past.map(row => decodePast(view.checksum, row.key, userKey(row.key), row.value))
+  if (fromPast.length > 0) skipVersions(cursor, fromPast.at(-1)!.kv)
   let p = 0
   const takePast = (before: Uint8Array | null): void => {
     for (; p < fromPast.length; p++) {
@@ -191,6 +193,16 @@ function* nextOfBoth(view: View, cursor: KeyCursor): Step<KeyValue[]> {
   }
   takePast(null)
   return found
+}
+
+/**
+ * The page has ended at this version, and its key may have a million more. Only the first at or below the revision can be
+ * visible: the walk goes on there, or at the next key if it has passed it.
+ */
+function skipVersions(cursor: KeyCursor, { key, mod }: KeyValue): void {
+  const { past, revision } = cursor
+  const gte = mod > revision ? pastKey(key, revision) : successor(pastKey(key, 0))
+  if (past !== null && compareBytes(gte, past.gte) > 0) cursor.past = { ...past, gte }
 }
 
 /** The rows of both tables of which it is known that nothing that sorts before them is still to come. */
