@@ -116,6 +116,7 @@ export {
   clearScans,
   pageRowsOf,
   finishInstall,
+  inAnySnapshot,
   inSnapshot,
   isSharedScan,
   type ShardRows,

@@ -70,18 +70,21 @@ export function checkRow(checksum: Checksum, { key, value }: StoreRow): void {
   if (!isAttachment(key)) checkSeal(checksum, key, value)
 }
 
-/** The marks of a half-installed snapshot and of a replica that has gone speak of this store, not of the state. */
-export function inSnapshot({ range }: ShardRows, rowKey: Uint8Array): boolean {
-  if (isAttachment(rowKey)) {
-    const key = parseAttachmentKey(rowKey)
-    return key !== null && rangeContains(range, key)
-  }
-  if (rowKey[0] === TABLES.group)
-    return rowKey[5] !== GROUP_ROWS.installing && rowKey[5] !== GROUP_ROWS.retired
-  if (rowKey[0] !== TABLES.history) return true
-  const at = parseHistoryKey(rowKey)
+export const inSnapshot = (shard: ShardRows, rowKey: Uint8Array): boolean => inAnySnapshot([shard], rowKey)
+
+/**
+ * For a row that a scan of these shards has found. The marks of a half-installed snapshot and of a replica that has gone speak of
+ * this store, not of the state.
+ */
+export function inAnySnapshot(shards: readonly ShardRows[], rowKey: Uint8Array): boolean {
   // An unreadable row is nobody's: cleared by none, and refused by whoever reads it.
-  return at !== null && rangeContains(range, at.key)
+  const isTheirs = (key: Uint8Array | null): boolean =>
+    key !== null && shards.some(({ range }) => rangeContains(range, key))
+  if (isAttachment(rowKey)) return isTheirs(parseAttachmentKey(rowKey))
+  if (rowKey[0] === TABLES.history) return isTheirs(parseHistoryKey(rowKey)?.key ?? null)
+  const isMark =
+    rowKey[0] === TABLES.group && (rowKey[5] === GROUP_ROWS.installing || rowKey[5] === GROUP_ROWS.retired)
+  return !isMark && shards.length > 0
 }
 
 /**

@@ -147,13 +147,15 @@ export interface HistoryKey {
 
 export function parseHistoryKey(row: Uint8Array): HistoryKey | null {
   if (row.length < 15) return null
-  const input = new ByteReader(row.subarray(1, 13))
-  const revision = Number(input.u64())
-  const position = input.u32()
+  const revision = u32At(row, 1) * 2 ** 32 + u32At(row, 5)
+  const position = u32At(row, 9)
   const user = unescapeKey(row, 13)
   if (user === null || user.end !== row.length || !Number.isSafeInteger(revision)) return null
   return { revision, position, key: user.key }
 }
+
+const u32At = (row: Uint8Array, at: number): number =>
+  ((row[at]! << 24) | (row[at + 1]! << 16) | (row[at + 2]! << 8) | row[at + 3]!) >>> 0
 
 /** The user's key that a row of the state store is about; null: none, or the row's key is damaged. */
 export function userKeyOf(row: Uint8Array): Uint8Array | null {

@@ -9,7 +9,7 @@ import {
   type StorePage,
   type StoreScan,
 } from '@kvorum/model'
-import { clearScans, inSnapshot, isSharedScan, overlayPut, pageRowsOf } from '@kvorum/machine'
+import { clearScans, inAnySnapshot, isSharedScan, overlayPut, pageRowsOf } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
 import { runTask } from './tasks.js'
 
@@ -70,9 +70,9 @@ function clearPage(turn: Turn, pass: ClearingPass, readers: readonly Progress[])
     step: readPage(scan, turn.state.options.limits.pageRowsMax),
     done: (later, { rows, more }) => {
       const wanted = readers.filter(({ clearing }) => clearing.goesOn())
+      const shards = wanted.map(({ clearing }) => clearing)
       for (const { key } of rows)
-        if (wanted.some(({ clearing }) => inSnapshot(clearing, key)))
-          overlayPut(later.state.overlay, { key, value: null })
+        if (inAnySnapshot(shards, key)) overlayPut(later.state.overlay, { key, value: null })
       const end = more ? successor(rows.at(-1)!.key) : scan.lt
       for (const reader of wanted) {
         reader.scans = reader.scans.flatMap(unseen => without(unseen, scan.gte, end))
