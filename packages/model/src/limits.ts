@@ -50,6 +50,11 @@ export const LIMITS = {
   leasesMax: 200_000,
   /** Expired leases that are being revoked at a time: clients' writes queue behind them. */
   leaseExpiriesMax: 256,
+  /**
+   * No further expired lease is revoked while so many shards take part in revocations. With thousands at once, each would be given
+   * up before all shards have voted, and be tried again.
+   */
+  expiryPartsMax: 64,
 
   /** Users, roles, and permissions of one role; all of them are one record of the meta group. */
   authUsersMax: 10_000,

@@ -9,6 +9,7 @@ import { termOf } from '../state/headers.js'
 import { nextDueOf, popDue, pushHeap, type Heap } from '../state/heap.js'
 import { leads } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
+import { partsOfRevocations } from '../transactions/revoking.js'
 import { revokeLease } from './revoke.js'
 
 /**
@@ -25,6 +26,8 @@ export interface LeaseClock {
   readonly revoking: Set<LeaseId>
   /** Revocations of expired leases, oldest first; some may be over. */
   expiries: Call[]
+  /** No further one begins before this time: see `partsOfRevocations`. */
+  pausedUntil: Millis
 }
 
 export const createLeaseClock = (): LeaseClock => ({
@@ -33,6 +36,7 @@ export const createLeaseClock = (): LeaseClock => ({
   heap: [],
   revoking: new Set(),
   expiries: [],
+  pausedUntil: 0,
 })
 
 export function disarmLeases(clock: LeaseClock): void {
@@ -78,13 +82,18 @@ function setDeadline(clock: LeaseClock, id: LeaseId, due: Millis): void {
 
 /** A revocation that was lost is proposed again after this. */
 const REVOKE_RETRY_MS = 3_000
+const PAUSE_MS = 10
 
 /** Proposes the end of what has expired. Leases that have not been compared with the others' yet end nothing. */
 export function expireLeases(turn: Turn, group: Group): void {
   const { leases } = group
   if (leases === null || !leases.armed || isUnchecked(group) || !leads(group)) return
   leases.expiries = leases.expiries.filter(({ done }) => !done)
-  while (leases.expiries.length < LIMITS.leaseExpiriesMax) {
+  while (leases.expiries.length < LIMITS.leaseExpiriesMax && nextDueOf(leases.heap) <= turn.now) {
+    if (partsOfRevocations(turn.state) >= LIMITS.expiryPartsMax) {
+      leases.pausedUntil = turn.now + PAUSE_MS
+      return
+    }
     const item = popDue(leases.heap, turn.now)
     if (item === null) return
     const due = leases.deadlines.get(item.id)
@@ -111,9 +120,9 @@ function revocation(group: Group, id: LeaseId): ClientRequest {
 export function nextLeaseDue(group: Group): Millis {
   const { leases } = group
   if (leases === null || !leases.armed || isUnchecked(group)) return Infinity
-  const { expiries, heap } = leases
+  const { expiries, heap, pausedUntil } = leases
   const isFull = expiries.length >= LIMITS.leaseExpiriesMax && !expiries.some(({ done }) => done)
-  return isFull ? Math.max(expiries[0]!.due, nextDueOf(heap)) : nextDueOf(heap)
+  return Math.max(isFull ? expiries[0]!.due : 0, pausedUntil, nextDueOf(heap))
 }
 
 /** Leadership was confirmed after the call arrived: the lease lives at least its full time from the arrival on. */

@@ -2,7 +2,7 @@ import { isAttachedElsewhere } from '@kvorum/machine'
 import { failCall, type Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { leads } from '../state/membership.js'
-import type { Turn } from '../state/state.js'
+import type { NodeState, Turn } from '../state/state.js'
 import type { Task } from './state.js'
 
 /** Before every try: whether it is still this leader's to end the lease, by a transaction. If not, the call moves on. */
@@ -16,4 +16,12 @@ export function mayGoOn(turn: Turn, call: Call, task: Task): boolean {
   if (call.origin.kind === 'self') failCall(turn, call, 'leaderChanged')
   else turn.routing.push(call)
   return false
+}
+
+/** How many shards take part in the ends of leases that this node coordinates, each counted until all of them have ended it. */
+export function partsOfRevocations({ transactions }: NodeState): number {
+  let parts = 0
+  for (const running of transactions.running.values())
+    if (running.work.task.kind === 'revoke') parts += running.parts.size
+  return parts
 }
