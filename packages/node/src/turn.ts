@@ -230,6 +230,7 @@ function takeParcel(it: Turn, from: NodeId, parcel: Parcel): void {
   }
   // Nothing else counts before the sender's directory is known durably.
   if (!peer.trusted) return
+  peer.heardAt = it.now
   switch (parcel.kind) {
     case 'raft':
       receiveRaft(it, from, parcel.group, parcel.message)

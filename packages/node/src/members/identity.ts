@@ -57,6 +57,8 @@ export interface Peer {
   kept: Level
   /** It has said that it is slow, and is taken for it until then. */
   slowUntil: Millis
+  /** When its last message arrived. */
+  heardAt: Millis
   /** Requests that it sent on to this node. */
   readonly taken: TakenRequests
 }
@@ -85,6 +87,7 @@ export const createPeer = (node: NodeId, urls: readonly string[], record: PeerRe
   wanted: FIRST_LEVEL,
   kept: FIRST_LEVEL,
   slowUntil: -Infinity,
+  heardAt: -Infinity,
   taken: createTakenRequests(),
 })
 

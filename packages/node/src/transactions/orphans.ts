@@ -20,6 +20,8 @@ import type { Watched } from './orphanState.js'
  */
 /** A coordinator that lives needs a few rounds among the shards. */
 const HELD_MS = 1_000
+/** For a coordinator that can be heard. Under load these rounds take longer, and every abort would add to the load. */
+const HELD_FOR_LIVING_MS = 3_000
 const RECORD_MS = 3_000
 
 /** The least sequence of each coordinator's present start, as far as it has said hello. */
@@ -29,6 +31,13 @@ function presentStarts({ identity, peers }: NodeState): ReadonlyMap<Incarnation,
     if (record !== null) starts.set(record.incarnation, firstIdOf(record.boot))
   }
   return starts
+}
+
+function isHeard({ state: { identity, peers }, now }: Turn, coordinator: Incarnation): boolean {
+  if (coordinator === identity.incarnation) return true
+  return [...peers.values()].some(
+    ({ record, heardAt }) => record?.incarnation === coordinator && now - heardAt < HELD_MS / 2,
+  )
 }
 
 const nameOf = ({ coordinator, sequence }: TransactionId): string => `${coordinator}/${sequence}`
@@ -43,14 +52,15 @@ export function driveOrphans(turn: Turn, group: Group): void {
     return
   }
   const starts = presentStarts(turn.state)
-  const after =
-    (patience: Millis) =>
-    ({ coordinator, sequence }: TransactionId): Millis =>
-      sequence < (starts.get(coordinator) ?? 0) ? 0 : patience
-  watch(turn, orphans.held, prepared, after(HELD_MS), (held, watched) =>
+  const isGone = ({ coordinator, sequence }: TransactionId): boolean =>
+    sequence < (starts.get(coordinator) ?? 0)
+  const isHeldTooLong = (id: TransactionId, ms: Millis): boolean =>
+    isGone(id) || (ms >= HELD_MS && (ms >= HELD_FOR_LIVING_MS || !isHeard(turn, id.coordinator)))
+  const isKeptTooLong = (id: TransactionId, ms: Millis): boolean => isGone(id) || ms >= RECORD_MS
+  watch(turn, orphans.held, prepared, isHeldTooLong, (held, watched) =>
     askPrimary(turn, group, held, watched),
   )
-  watch(turn, orphans.records, records, after(RECORD_MS), (record, watched) =>
+  watch(turn, orphans.records, records, isKeptTooLong, (record, watched) =>
     finishRecord(turn, group, record, watched),
   )
 }
@@ -59,7 +69,7 @@ function watch<Item extends { readonly id: TransactionId }>(
   { now }: Turn,
   known: Map<string, Watched>,
   items: readonly Item[],
-  patienceFor: (id: TransactionId) => Millis,
+  isOverdue: (id: TransactionId, ms: Millis) => boolean,
   act: (item: Item, watched: Watched) => void,
 ): void {
   const names = new Set(items.map(({ id }) => nameOf(id)))
@@ -68,7 +78,7 @@ function watch<Item extends { readonly id: TransactionId }>(
     const name = nameOf(item.id)
     const watched = known.get(name) ?? { since: now, busy: false, told: new Set(), untold: new Set() }
     known.set(name, watched)
-    if (!watched.busy && now - watched.since >= patienceFor(item.id)) {
+    if (!watched.busy && isOverdue(item.id, now - watched.since)) {
       watched.busy = true
       act(item, watched)
     }

@@ -48,8 +48,8 @@ export function demandProgress(
   for (const area of cluster.areas) freshWrites(cluster, area)
   access.demandRights((what, time, holds) => demand(cluster, what, time, holds))
   demand(cluster, 'the groups follow the members', 40 * SECOND, () => followed(cluster))
-  // I47: an orphan is asked about within a second, a record of a coordinator that died is brought to its end within
-  // three; then come a few rounds of the log, on disks that stay slow.
+  // I47: an orphan is asked about, and the record of a coordinator that died is brought to its end, within three
+  // seconds each; then come a few rounds of the log, on disks that stay slow.
   if (cluster.plan.swarm.cluster.oracle)
     demand(cluster, 'transactions end, and leave no lock', 15 * SECOND, () => unlocked(cluster))
   demand(cluster, 'splits and moves end, and shards are where the map says', 60 * SECOND, () =>
