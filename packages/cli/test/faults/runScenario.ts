@@ -37,8 +37,11 @@ export async function runScenario(
     for (const [name, start] of Object.entries(WORKLOADS))
       workloads.set(name, await start(rig.cluster, random.stream(name)))
     await demandProgress(workloads, 'before the first fault')
-    await scenario.schedule(nemesis, ms)
-    await demandEnough(workloads)
+    // The histories of a run that got stuck are checked all the same.
+    await scenario
+      .schedule(nemesis, ms)
+      .then(() => demandEnough(workloads))
+      .catch((error: unknown) => t.error(error))
     outcome = { faults: nemesis.faults, findings: await judge(t, workloads) }
     t.equal(new Set(await hashes(rig.cluster.endpoints)).size, 1, 'all members have the same data')
   } catch (error) {

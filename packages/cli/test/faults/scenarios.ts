@@ -73,16 +73,19 @@ const BORDERS = [
 ]
 const CHANGES_PER_FAULT = 9
 
-/** Up to a hundred shards and back to one, again and again. */
-const splitAndMerge: Schedule = (nemesis, ms) =>
-  repeatFor(ms, async () => {
-    const { rig, random } = nemesis
+/** Up to a hundred shards and back to one, again and again. Only the first round is always finished: one takes minutes. */
+const splitAndMerge: Schedule = async (nemesis, ms) => {
+  const { rig, random } = nemesis
+  const end = performance.now() + ms
+  await repeatFor(ms, async pass => {
     for (const change of [split, merge])
       for (const [at, key] of random.shuffle(BORDERS).entries()) {
+        if (pass > 0 && performance.now() >= end) return
         if ((at + 1) % CHANGES_PER_FAULT !== 0) await change(rig, key)
         else await nemesis.interrupt(() => change(rig, key), anyFault(random), random.pick(rig.cluster.nodes))
       }
   })
+}
 
 /** After each member the leader is paused, which forces an election among that mix of releases. */
 const rollingUpgrade: Schedule = async (nemesis, ms) => {
