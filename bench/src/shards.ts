@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util'
 import type { Cluster } from './cluster.js'
 import { Clusters } from './clusters.js'
+import { compactionCost } from './compactionCost.js'
 import type { Http2Connection } from './http2/connection.js'
 import { closedLoop } from './load.js'
 import { machineLine, versionOf } from './machine.js'
@@ -21,6 +22,9 @@ const WATCHED = 8
 const KEYS = 20_000
 const VALUE_BYTES = 256
 const CONNECTIONS = 2
+/** The puts whose history is compacted. */
+const HISTORY_MS = 5_000
+const HISTORY_IN_FLIGHT = 256
 
 const USAGE = `npm run bench:shards -- [options]
   --rounds N          turns of each load; the report has the medians (3)
@@ -177,6 +181,16 @@ function reportPauses({ quiet, pauses, merges }: SplitPauses): string {
   )
 }
 
+async function reportCompaction(sides: Record<Load['side'], Side>): Promise<string> {
+  const costOn = ({ cluster, connections }: Side): Promise<number> =>
+    compactionCost(cluster, async () => {
+      const load = { warmupMs: 0, measureMs: HISTORY_MS, requests: shardPuts(first(SHARDS), 1), connections }
+      return (await closedLoop(load, HISTORY_IN_FLIGHT, {})).ok
+    })
+  const [dense, sharded] = [await costOn(sides.dense), await costOn(sides.sharded)]
+  return `Compaction, CPU time for each change: ${figure(dense)} µs with one shard, ${figure(sharded)} µs with ${SHARDS}.`
+}
+
 async function main(): Promise<void> {
   const settings = readSettings()
   if (settings === null) {
@@ -203,6 +217,7 @@ async function main(): Promise<void> {
           `its event after ${figure(event)} ms (median; p99 ${figure(eventP99)} ms).`,
       )
     }
+    console.log(`\n${await reportCompaction({ dense, sharded })}`)
     console.log(`\n${reportPauses(await splitPauses(dense.cluster))}`)
   } finally {
     await clusters.closeAll()
