@@ -51,8 +51,8 @@ export const LIMITS = {
   /** Expired leases that are being revoked at a time: clients' writes queue behind them. */
   leaseExpiriesMax: 256,
   /**
-   * No further expired lease is revoked while so many shards take part in revocations. With thousands at once, each would be given
-   * up before all shards have voted, and be tried again.
+   * An expired lease with keys in other shards waits while so many take part in the ends of leases. With thousands at once, each
+   * would be given up before all shards have voted, and be tried again.
    */
   expiryPartsMax: 64,
 

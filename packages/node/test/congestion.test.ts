@@ -29,6 +29,24 @@ t.test('leases that expire together in many shards are revoked a few at a time',
   t.strictSame(pairs(cluster.ask(node, get(ALL))), [])
 })
 
+t.test('they do not hold up a lease of the home alone, not even while another shard is stuck', async t => {
+  const cluster = threeShards()
+  const node = cluster.nodes[0]!
+  const leases = Array.from({ length: 2 * LIMITS.expiryPartsMax }, (_, at) => leaseId(BigInt(at + 2)))
+  for (const id of leases) node.request({ kind: 'leaseGrant', id, ttl: 2 })
+  cluster.run(50)
+  for (const id of leases) node.request(put(`x${id}`, 'v', id))
+  reply(cluster.ask(node, { kind: 'leaseGrant', id: leaseId(1n), ttl: 2 }))
+  cluster.run(500)
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === groupId(3)
+  const home = node.state.groups.get(groupId(1))!.machine.shard!
+  cluster.run(2_000)
+  t.strictSame([home.leases.has(leaseId(1n)), home.leases.size], [false, leases.length])
+  cluster.isLost = () => false
+  cluster.until(() => home.leases.size === 0)
+  t.strictSame(pairs(cluster.ask(node, get(ALL))), [])
+})
+
 const plain = { value: utf8('v'), lease: NO_LEASE, prevKv: false, ignoreValue: false, ignoreLease: false }
 const puts = ['a', 'x'].map((key): Op => ({ kind: 'put', key: utf8(key), ...plain }))
 const OVER_TWO_SHARDS = write({ kind: 'txn', compares: [], success: puts, failure: [] })

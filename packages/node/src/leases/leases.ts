@@ -10,7 +10,7 @@ import { nextDueOf, popDue, pushHeap, type Heap } from '../state/heap.js'
 import { leads } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
 import { partsOfRevocations } from '../transactions/revoking.js'
-import { revokeLease } from './revoke.js'
+import { endsByTransaction, revokeLease } from './revoke.js'
 
 /**
  * Deadlines of leases, on the leader's monotonic clock. A new leader gives every lease its full time again: it
@@ -26,8 +26,10 @@ export interface LeaseClock {
   readonly revoking: Set<LeaseId>
   /** Revocations of expired leases, oldest first; some may be over. */
   expiries: Call[]
-  /** No further one begins before this time: see `partsOfRevocations`. */
-  pausedUntil: Millis
+  /** Expired leases whose end is a transaction, oldest first. They wait for each other, and hold up no other lease. */
+  readonly spread: Set<LeaseId>
+  /** When those are looked at again. */
+  spreadDue: Millis
 }
 
 export const createLeaseClock = (): LeaseClock => ({
@@ -36,7 +38,8 @@ export const createLeaseClock = (): LeaseClock => ({
   heap: [],
   revoking: new Set(),
   expiries: [],
-  pausedUntil: 0,
+  spread: new Set(),
+  spreadDue: 0,
 })
 
 export function disarmLeases(clock: LeaseClock): void {
@@ -45,6 +48,7 @@ export function disarmLeases(clock: LeaseClock): void {
   clock.revoking.clear()
   clock.heap.length = 0
   clock.expiries = []
+  clock.spread.clear()
 }
 
 /** Called with every applied entry of the leader's own term; arms once. */
@@ -82,33 +86,51 @@ function setDeadline(clock: LeaseClock, id: LeaseId, due: Millis): void {
 
 /** A revocation that was lost is proposed again after this. */
 const REVOKE_RETRY_MS = 3_000
-const PAUSE_MS = 10
+const SPREAD_EVERY_MS = 10
 
 /** Proposes the end of what has expired. Leases that have not been compared with the others' yet end nothing. */
 export function expireLeases(turn: Turn, group: Group): void {
   const { leases } = group
   if (leases === null || !leases.armed || isUnchecked(group) || !leads(group)) return
   leases.expiries = leases.expiries.filter(({ done }) => !done)
-  while (leases.expiries.length < LIMITS.leaseExpiriesMax && nextDueOf(leases.heap) <= turn.now) {
-    if (partsOfRevocations(turn.state) >= LIMITS.expiryPartsMax) {
-      leases.pausedUntil = turn.now + PAUSE_MS
-      return
-    }
-    const item = popDue(leases.heap, turn.now)
-    if (item === null) return
-    const due = leases.deadlines.get(item.id)
-    if (due === undefined) continue
-    // Renewed since this item was queued; a newer one is in the heap.
-    if (due > turn.now) continue
-    leases.revoking.add(item.id)
-    setDeadline(leases, item.id, turn.now + REVOKE_RETRY_MS)
-    turn.state.counters.leasesExpired++
-    turn.touched.add(group)
-    const call = openCall(turn, { kind: 'self' }, revocation(group, item.id), turn.now + REVOKE_RETRY_MS)
-    if (call === null) continue
-    leases.expiries.push(call)
-    revokeLease(turn, group, call, item.id)
+  for (let left = LIMITS.leaseExpiriesMax - leases.expiries.length; left > 0; left--) {
+    const id = nextExpired(leases, turn.now)
+    if (id === null) break
+    if (endsByTransaction(group, id)) leases.spread.add(id)
+    else expire(turn, group, leases, id)
   }
+  expireSpread(turn, group, leases)
+}
+
+function nextExpired(leases: LeaseClock, now: Millis): LeaseId | null {
+  for (let item = popDue(leases.heap, now); item !== null; item = popDue(leases.heap, now))
+    if (isExpired(leases, item.id, now)) return item.id
+  return null
+}
+
+/** It may have been renewed or revoked since it was queued. */
+const isExpired = ({ deadlines }: LeaseClock, id: LeaseId, now: Millis): boolean =>
+  (deadlines.get(id) ?? Infinity) <= now
+
+function expireSpread(turn: Turn, group: Group, leases: LeaseClock): void {
+  leases.spreadDue = turn.now + SPREAD_EVERY_MS
+  for (const id of leases.spread) {
+    if (leases.expiries.length >= LIMITS.leaseExpiriesMax) return
+    if (partsOfRevocations(turn, REVOKE_RETRY_MS) >= LIMITS.expiryPartsMax) return
+    leases.spread.delete(id)
+    if (isExpired(leases, id, turn.now)) expire(turn, group, leases, id)
+  }
+}
+
+function expire(turn: Turn, group: Group, leases: LeaseClock, id: LeaseId): void {
+  leases.revoking.add(id)
+  setDeadline(leases, id, turn.now + REVOKE_RETRY_MS)
+  turn.state.counters.leasesExpired++
+  turn.touched.add(group)
+  const call = openCall(turn, { kind: 'self' }, revocation(group, id), turn.now + REVOKE_RETRY_MS)
+  if (call === null) return
+  leases.expiries.push(call)
+  revokeLease(turn, group, call, id)
 }
 
 /** Nobody's rights are asked: the time of the lease is up. */
@@ -120,9 +142,10 @@ function revocation(group: Group, id: LeaseId): ClientRequest {
 export function nextLeaseDue(group: Group): Millis {
   const { leases } = group
   if (leases === null || !leases.armed || isUnchecked(group)) return Infinity
-  const { expiries, heap, pausedUntil } = leases
+  const { expiries, heap, spread, spreadDue } = leases
   const isFull = expiries.length >= LIMITS.leaseExpiriesMax && !expiries.some(({ done }) => done)
-  return Math.max(isFull ? expiries[0]!.due : 0, pausedUntil, nextDueOf(heap))
+  const due = Math.min(nextDueOf(heap), spread.size > 0 ? spreadDue : Infinity)
+  return isFull ? Math.max(expiries[0]!.due, due) : due
 }
 
 /** Leadership was confirmed after the call arrived: the lease lives at least its full time from the arrival on. */

@@ -11,11 +11,15 @@ import { begin } from '../transactions/coordinate.js'
  * may have keys, which this leader coordinates: all keys go at one revision, or the lease lives.
  */
 export function revokeLease(turn: Turn, group: Group, call: Call, lease: LeaseId): void {
-  const shard = shardOfGroup(group)
-  if (shard !== null && group.revisions !== null && isAttachedElsewhere(shard, lease)) {
+  if (endsByTransaction(group, lease)) {
     begin(turn, call, { kind: 'revoke', lease, home: group.id, term: group.ledTerm })
     return
   }
   group.proposing.push(call)
   turn.touched.add(group)
+}
+
+export function endsByTransaction(group: Group, lease: LeaseId): boolean {
+  const shard = shardOfGroup(group)
+  return shard !== null && group.revisions !== null && isAttachedElsewhere(shard, lease)
 }

@@ -1,8 +1,9 @@
 import { isAttachedElsewhere } from '@kvorum/machine'
+import type { Millis } from '@kvorum/model'
 import { failCall, type Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { leads } from '../state/membership.js'
-import type { NodeState, Turn } from '../state/state.js'
+import type { Turn } from '../state/state.js'
 import type { Task } from './state.js'
 
 /** Before every try: whether it is still this leader's to end the lease, by a transaction. If not, the call moves on. */
@@ -18,10 +19,13 @@ export function mayGoOn(turn: Turn, call: Call, task: Task): boolean {
   return false
 }
 
-/** How many shards take part in the ends of leases that this node coordinates, each counted until all of them have ended it. */
-export function partsOfRevocations({ transactions }: NodeState): number {
-  let parts = 0
-  for (const running of transactions.running.values())
-    if (running.work.task.kind === 'revoke') parts += running.parts.size
-  return parts
+/**
+ * How many shards take part in the ends of leases that this node coordinates, until all of them have ended their part. Those older
+ * than `ageMax` do not count: they may wait for a shard that is down.
+ */
+export function partsOfRevocations({ state, now }: Turn, ageMax: Millis): number {
+  let count = 0
+  for (const { work, since, parts } of state.transactions.running.values())
+    if (work.task.kind === 'revoke' && now - since < ageMax) count += parts.size
+  return count
 }
