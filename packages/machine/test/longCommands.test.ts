@@ -1,4 +1,5 @@
-import t from 'tap'
+import { isDeepStrictEqual } from 'node:util'
+import t, { type Test } from 'tap'
 import { encodeShardCommand, leaseId, successor, toKeyString, utf8, type KeyRange } from '@kvorum/model'
 import {
   applyCommand,
@@ -99,6 +100,12 @@ class PowerLoss extends Error {
   override readonly message = 'power loss'
 }
 
+/** tap takes very long to compare thousands of items, so it only gets those that differ. */
+function sameAtLength(t: Test, found: unknown, wanted: unknown, message = 'the same'): void {
+  if (isDeepStrictEqual(found, wanted)) t.pass(message)
+  else t.same(found, wanted, message)
+}
+
 for (const [title, text] of Object.entries(COMMANDS)) {
   const command = parseCommand(text)
   const calm = fork()
@@ -115,16 +122,16 @@ for (const [title, text] of Object.entries(COMMANDS)) {
     shard.atFetch = () => {
       if (random.chance(0.6)) flush(shard)
       if (shard.machine.applying !== 0) long++
-      if (long % 3 === 1) t.same(observe(shard), before, 'the state before, at every step')
+      if (long % 3 === 1) sameAtLength(t, observe(shard), before, 'the state before, at every step')
     }
     const outcome = execute(shard, command)
     t.ok(long > 2, `the command is long: ${long} steps after its first writes left it`)
     t.equal(outcome.events, null, 'too many events to hold')
     t.equal(showOutcome(outcome), expected)
-    t.same(observe(shard), after)
+    sameAtLength(t, observe(shard), after)
     t.equal(JSON.stringify(recent(shard), bigints), history, 'watchers get them from the history')
     flush(shard)
-    t.same(shard.store.dump(), calm.store.dump(), 'the same rows')
+    sameAtLength(t, shard.store.dump(), calm.store.dump(), 'the same rows')
   })
 
   t.test(`${title}: applied again after a power loss at every step`, async t => {
@@ -134,7 +141,7 @@ for (const [title, text] of Object.entries(COMMANDS)) {
       shard.log.push(encodeShardCommand(command))
       if (!dieAt(shard, step, step)) break
       if (shard.machine.applying !== 0) half++
-      t.same(observe(shard), before, `the state before, after a loss at step ${step}`)
+      sameAtLength(t, observe(shard), before, `the state before, after a loss at step ${step}`)
       // And once more while it is applied again.
       if (step % 2 === 0) dieAt(shard, Math.ceil(step / 2), step + 1000)
       shard.atFetch = () => {}
@@ -142,7 +149,7 @@ for (const [title, text] of Object.entries(COMMANDS)) {
       flush(shard)
       t.equal(shard.machine.digest, calm.machine.digest, 'digest')
       t.equal(shard.machine.logicalBytes, calm.machine.logicalBytes, 'logical bytes')
-      t.same(shard.store.dump(), calm.store.dump(), 'the same rows')
+      sameAtLength(t, shard.store.dump(), calm.store.dump(), 'the same rows')
     }
     t.ok(half > 1, `${half} times half of the command was in the store`)
   })
@@ -156,14 +163,14 @@ for (const [title, text] of Object.entries(COMMANDS)) {
     )
     t.ok(isLong(worked))
     flush(shard)
-    t.same(observe(shard), before, 'nobody sees it')
+    sameAtLength(t, observe(shard), before, 'nobody sees it')
     restart(shard)
     t.not(shard.machine.applying, 0, 'known to be long from the start')
-    t.same(observe(shard), before)
+    sameAtLength(t, observe(shard), before)
     catchUp(shard)
     flush(shard)
     t.equal(shard.machine.digest, calm.machine.digest, 'digest')
-    t.same(shard.store.dump(), calm.store.dump(), 'the same rows')
+    sameAtLength(t, shard.store.dump(), calm.store.dump(), 'the same rows')
   })
 
   t.test(`${title}: a snapshot taken in the middle, and the log from there`, async t => {
@@ -332,7 +339,7 @@ t.test('an answer that is too large is refused before anything is written', asyn
     t.equal(shard.machine.applied, shard.log.length)
     shard.responseBytesMax = undefined
     restart(shard)
-    t.same(observe(shard), before)
+    sameAtLength(t, observe(shard), before)
   }
 })
 

@@ -35,10 +35,17 @@ async function compareNodes(t: Test, cluster: Cluster, revision: number): Promis
   const views = await Promise.all(cluster.endpoints.map(endpoint => viewOf(endpoint, revision)))
   const [first, ...others] = views
   for (const [at, other] of others.entries()) {
-    t.strictSame(other.keys, first!.keys, `${cluster.nodes[at + 1]!.plan.name} has the same keys`)
-    t.strictSame(other.history, first!.history, `${cluster.nodes[at + 1]!.plan.name} has the same history`)
+    sameLines(t, other.keys, first!.keys, `${cluster.nodes[at + 1]!.plan.name} has the same keys`)
+    sameLines(t, other.history, first!.history, `${cluster.nodes[at + 1]!.plan.name} has the same history`)
   }
   return first!.truth
+}
+
+/** Shows the lines from the first difference on: tap takes very long to compare thousands. */
+function sameLines(t: Test, found: readonly string[], wanted: readonly string[], message: string): void {
+  let at = 0
+  while (at < found.length && found[at] === wanted[at]) at++
+  t.strictSame(found.slice(at, at + SHOWN_MAX), wanted.slice(at, at + SHOWN_MAX), message)
 }
 
 interface View {
@@ -94,7 +101,7 @@ async function compareWatches(t: Test, load: Load, revision: number, truth: Trut
       () => watched.failure !== null || (batches.at(-1)?.revision ?? 0) >= revision,
     )
     t.equal(watched.failure, null, `the watch on ${name} goes on`)
-    t.strictSame(linesOf(upTo(batches, revision)), expected, `the watch on ${name} saw everything once`)
+    sameLines(t, linesOf(upTo(batches, revision)), expected, `the watch on ${name} saw everything once`)
   }
 }
 

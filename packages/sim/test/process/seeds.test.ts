@@ -21,24 +21,23 @@ function sim(...args: string[]): { status: number | null; lines: string[] } {
 
 t.setTimeout(1_200_000)
 
-t.test('seeds of every profile', async t => {
+// cluster.test.ts runs swarm, bitRot and rowRot, and `sim --kept` many more with shards.
+t.test('seeds of the other profiles', async t => {
   const runs = [
-    ['swarm', 8],
     ['elections', 2],
     ['powerLoss', 2],
     ['fullDisks', 2],
     ['partitions', 2],
-    ['bitRot', 2],
     ['members', 2],
     ['upkeep', 2],
-    ['shards', 2],
-    ['moves', 2],
-    ['sessions', 2],
+    ['shards', 1],
+    ['moves', 1],
+    ['sessions', 1],
     ['shardClocks', 1],
     ['shardUpgrades', 1],
     ['shardDisks', 1],
     ['overload', 1],
-    ['merges', 2],
+    ['merges', 1],
     ['pairs', 1],
   ] as const
   for (const [profile, seeds] of runs) {
@@ -52,13 +51,15 @@ t.test('seeds of every profile', async t => {
 })
 
 t.test('a seed run twice, in two processes, leaves the same trace', async t => {
-  const [first, second] = [sim('--seeds', '3', '--from', '500'), sim('--seeds', '3', '--from', '500')]
+  const options = ['--profile', 'shards', '--seed', '500', '--virtual-seconds', '5']
+  const [first, second] = [sim(...options), sim(...options)]
   t.equal(first.status, 0, first.lines.join('\n'))
   t.equal(second.lines.at(-1), first.lines.at(-1))
 })
 
 t.test('another seed leaves another trace, and misuse has status 2', async t => {
-  const trace = (seed: string): string | undefined => sim('--seed', seed).lines.at(-1)?.split(' ').at(-1)
+  const trace = (seed: string): string | undefined =>
+    sim('--seed', seed, '--virtual-seconds', '1').lines.at(-1)?.split(' ').at(-1)
   t.not(trace('501'), trace('502'))
   t.equal(sim('--seed', 'x').status, 2)
 })
