@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ALL_KEYS, fromUtf8, LIMITS, NO_LEASE, pointRange, utf8, type Op, type RangeOp } from '@kvorum/model'
+import { ALL_KEYS, fromUtf8, LIMITS, NO_LEASE, pointRange, rangeOp, utf8, type Op } from '@kvorum/model'
 import { createReader, overlaySnapshot, readRange, runStep } from '@kvorum/machine'
 import { createRandom } from './random.js'
 import { createShard, execute, flush, type Shard } from './shard.js'
@@ -9,21 +9,6 @@ import { createShard, execute, flush, type Shard } from './shard.js'
 const HOT = ['b', 'b\0', 'bb']
 const COLD = ['a', 'ba', 'c']
 const CHANGES = 6_000
-
-const EVERYTHING: RangeOp = {
-  kind: 'range',
-  range: ALL_KEYS,
-  limit: 0,
-  revision: 0,
-  order: 'none',
-  target: 'key',
-  keysOnly: false,
-  countOnly: false,
-  minMod: 0,
-  maxMod: 0,
-  minCreate: 0,
-  maxCreate: 0,
-}
 
 function change(key: Uint8Array, value: string | null): Op {
   if (value === null) return { kind: 'delete', range: pointRange(key), prevKv: false }
@@ -51,7 +36,7 @@ function written(): { shard: Shard; states: Map<number, string> } {
 
 function readAt({ machine, overlay, store }: Shard, revision: number): { state: string; rows: number } {
   let rows = 0
-  const read = readRange(createReader(machine, overlaySnapshot(overlay)), { ...EVERYTHING, revision })
+  const read = readRange(createReader(machine, overlaySnapshot(overlay)), rangeOp(ALL_KEYS, { revision }))
   const result = runStep(read, need => {
     const answer = store.answer(need)
     for (const page of answer.pages) rows += page.rows.length
