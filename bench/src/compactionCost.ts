@@ -1,18 +1,13 @@
+import { LIMITS } from '@kvorum/model'
 import { clientOf, costOf } from './big/work.js'
 import type { Cluster } from './cluster.js'
-
-const TRIES_MAX = 20
 
 /** CPU time of all members, in µs, to remove one change from the history. `write` makes changes, and returns their number. */
 export async function compactionCost(cluster: Cluster, write: () => Promise<number>): Promise<number> {
   const client = await clientOf(cluster, 0)
-  // A member waits only so long for a compaction. It goes on, and the next one waits for the rest of it.
-  const compactAll = async (tries = TRIES_MAX): Promise<void> => {
+  const compactAll = async (): Promise<void> => {
     const { revision } = await client.put('compacted', '')
-    await client.compact(revision, { physical: true }).catch((error: unknown) => {
-      if (tries > 1) return compactAll(tries - 1)
-      throw error
-    })
+    await client.compact(revision, { physical: true, timeoutMs: LIMITS.compactionMsMax })
   }
   try {
     await compactAll()

@@ -28,6 +28,7 @@ import { membersKnown } from '../state/membership.js'
 import { note, sendTo, type Turn } from '../state/state.js'
 import { fenceApplied } from './authFences.js'
 import { Deadlines, NO_SLOT, type Timed } from './deadlines.js'
+import { EXTENSION_MS, isStillWorking } from './extensions.js'
 import { enterStage } from './stages.js'
 
 /**
@@ -245,27 +246,12 @@ function ofAllSendings(result: ClientResult): ClientResult {
   return { ok: false, error: { ...result.error, outcome: 'unknown' } }
 }
 
-const APPLYING_EXTENSION_MS = 1_000
-
-/**
- * A long command that is committed and under way will be answered: giving up on it now would only lose the answer.
- * When it has been worked out it waits for a majority, like any write, and not for ever.
- */
-function isBeingApplied(turn: Turn, call: Call): boolean {
-  const group = call.group === null ? undefined : turn.state.groups.get(call.group)
-  const current = group?.applying.batch[group.applying.at]
-  const hidden = group?.applying.hidden ?? null
-  if (hidden !== null && hidden.worked !== null && turn.now - hidden.workedAt > APPLYING_EXTENSION_MS)
-    return false
-  return current !== undefined && group?.proposals.get(current.entry.index)?.call === call
-}
-
 /** Ends what has waited long enough. */
 export function expireCalls(turn: Turn): void {
   const { calls } = turn.state
   for (let call = calls.deadlines.take(turn.now); call !== null; call = calls.deadlines.take(turn.now)) {
-    if (isBeingApplied(turn, call)) {
-      call.due = turn.now + APPLYING_EXTENSION_MS
+    if (isStillWorking(turn, call)) {
+      call.due = turn.now + EXTENSION_MS
       calls.deadlines.add(call)
     } else {
       failCall(turn, call, 'timeout', call.mayHaveEffect ? 'unknown' : 'notApplied')

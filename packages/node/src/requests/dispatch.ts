@@ -14,6 +14,7 @@ import {
 } from '@kvorum/model'
 import { decodeMetaCommand, metaCommandLevel, routeRanges, shardOf } from '@kvorum/placement'
 import { failCall, finishCall, openCall, type Call } from '../calls/calls.js'
+import { isPhysicalCompaction } from '../calls/extensions.js'
 import { canForwardTo, forwardCall, takeBack } from '../calls/forwarding.js'
 import { callMoved } from '../calls/moved.js'
 import { isElsewhere, isOverdue, noteRemote, placeElsewhere } from '../calls/remotes.js'
@@ -123,7 +124,7 @@ export function forwardsLost(turn: Turn, node: NodeId, which: 'all' | 'harmless'
   const { calls } = turn.state
   for (const [id, { call, to }] of calls.forwarded.entries()) {
     if (to !== node || call.done) continue
-    if (which === 'harmless' && !isIdempotent(call.request) && call.request.kind !== 'hashKv') continue
+    if (which === 'harmless' && !isIdempotent(call.request) && !waitsLong(call.request)) continue
     calls.forwarded.delete(id)
     call.forward = null
     if (isIdempotent(call.request) && call.group !== null) {
@@ -135,6 +136,10 @@ export function forwardsLost(turn: Turn, node: NodeId, which: 'all' | 'harmless'
     } else failCall(turn, call, 'timeoutConnectionLost', 'unknown')
   }
 }
+
+/** If its answer was lost, its deadline would not end it soon. */
+const waitsLong = (request: ClientRequest): boolean =>
+  request.kind === 'hashKv' || isPhysicalCompaction(request)
 
 /** These never reached the connection: nothing has happened yet. */
 export function forwardDropped(turn: Turn, id: number): void {

@@ -7,6 +7,7 @@ import {
 } from '@kvorum/machine'
 import { encodeReply } from '@kvorum/model'
 import { answerCall, type Call } from '../calls/calls.js'
+import { hasState } from '../state/groupMachine.js'
 import { termOf } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { runTask } from '../store/tasks.js'
@@ -40,8 +41,7 @@ export function noticeCompaction(turn: Turn, group: Group): void {
   else if (reclaimable(shard) === null) answerWaiting(turn, group)
 }
 
-const usableShard = ({ machine, quarantined }: Group): Machine | null =>
-  machine.installing || quarantined !== null ? null : machine.shard
+const usableShard = (group: Group): Machine | null => (hasState(group) ? group.machine.shard : null)
 
 /** Begins the next page, if there is one and it may begin. */
 export function driveCompactionPass(turn: Turn): void {
