@@ -22,6 +22,29 @@ t.test('every line of the log that counts as an event is written somewhere', asy
   for (const text of Object.keys(EVENT_KINDS)) t.ok(source.includes(`'${text}'`), text)
 })
 
+t.test('restarts are not counted as changes of leader', async t => {
+  const earlier = [1, 2, 3, 4, 5].map(term => ({
+    number: Date.now() - 60_000 + term,
+    text: 'Leader elected',
+    facts: { group: 0, term },
+  }))
+  const folder = t.testdir({ 'events.jsonl': earlier.map(event => `${JSON.stringify(event)}\n`).join('') })
+  const events = new EventLog()
+  await events.keepIn(folder)
+  const elect = (group: number, term: number): void => events.add('info', 'Leader elected', { group, term })
+  elect(0, 6)
+  elect(1, 6)
+  t.equal(events.electionsSince(0), 0)
+  elect(1, 6)
+  t.equal(events.electionsSince(0), 0, 'the same leader was heard again')
+  elect(1, 7)
+  elect(1, 8)
+  elect(0, 7)
+  t.equal(events.electionsSince(0), 2)
+  t.equal(events.electionsSince(Infinity), 0)
+  await events.close()
+})
+
 t.test('events outlive a restart, also where their file was cut short or is full', async t => {
   const folder = t.testdir()
   const first = new EventLog()

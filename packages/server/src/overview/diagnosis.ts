@@ -13,7 +13,7 @@ import { oneZoneShards } from './zones.js'
 export interface Facts extends Omit<ClusterReport, 'findings'> {
   /** Null: not known here. */
   readonly plan: ShardPlan | null
-  /** Elections that this member has heard of in the last quarter of an hour, of the group that had most. */
+  /** Changes of leader that this member has seen in the last quarter of an hour, in the group that had most. */
   readonly elections: number
 }
 

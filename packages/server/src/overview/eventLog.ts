@@ -18,6 +18,7 @@ const [FILE, FILE_BEFORE] = ['events.jsonl', 'events-before.jsonl']
  * for these writes, and one that fails is left out.
  */
 export class EventLog {
+  readonly #startedAt = Date.now()
   #events: OwnEvent[] = []
   #folder: string | null = null
   #fileBytes = 0
@@ -79,14 +80,18 @@ export class EventLog {
     return json.length <= LIMITS.tellingCharactersMax || limit < 2 ? json : this.asJson(limit >> 1)
   }
 
-  /** Leaders that were elected since then, in the group that had most. */
+  /** Changes of leader since then, in the group that had most. Only this start counts, and not the leader that it found. */
   electionsSince(time: number): number {
-    const elected = new Map<unknown, number>()
+    const terms = new Map<unknown, unknown>()
+    const changes = new Map<unknown, number>()
     for (const { number, text, facts } of this.#events) {
-      if (number < time || text !== 'Leader elected') continue
-      elected.set(facts['group'], (elected.get(facts['group']) ?? 0) + 1)
+      if (number < this.#startedAt || text !== 'Leader elected') continue
+      const { group, term } = facts
+      const isChange = terms.has(group) && terms.get(group) !== term
+      terms.set(group, term)
+      if (isChange && number >= time) changes.set(group, (changes.get(group) ?? 0) + 1)
     }
-    return Math.max(0, ...elected.values())
+    return Math.max(0, ...changes.values())
   }
 
   /** When this member last found damage on its disk; null: no such event is left. */
