@@ -171,7 +171,7 @@ function searchStore(turn: Turn, bootstrap: Bootstrap): void {
     done: (later, found) => {
       const { state } = later
       state.dormant.search = 'done'
-      for (const id of found.filter(each => !state.groups.has(each))) {
+      for (const id of found.filter(each => !isOrWasHere(state, each))) {
         const group = emptyGroup(id, replica, NO_KEYS, takeDormant(state, id), state.options)
         state.groups.set(id, group)
         if (!failsClosed(later, group)) load(later, group, bootstrap)
@@ -181,6 +181,13 @@ function searchStore(turn: Turn, bootstrap: Bootstrap): void {
     holdsLayers: false,
   })
 }
+
+/**
+ * The search takes a while. A replica that was absorbed or moved away meanwhile may still have its old rows in the store. Loaded again, it
+ * would claim keys that are another one's by now, and delete them when it goes.
+ */
+const isOrWasHere = ({ groups, replicas }: NodeState, id: GroupId): boolean =>
+  groups.has(id) || replicas.dissolved.has(id) || replicas.retired.has(id)
 
 function groupLoaded(turn: Turn, group: Group): void {
   const { machine } = group

@@ -218,6 +218,8 @@ export class MiniNode {
   fatal: string | null = null
   /** Milliseconds until the state store answers. */
   storeDelay = 1
+  /** Milliseconds until it takes the next batch. */
+  batchDelay = 1
   /** Milliseconds until a write is durable. */
   diskDelay = 1
   /** Low: it asks to be spared. Full: it takes what is essential, from a reserve without end. */
@@ -408,7 +410,7 @@ export class MiniNode {
         else this.rows.set(toKeyString(key), { key, value })
       }
       if (orders.store.proven) this.storeInDoubt = false
-      this.put({ kind: 'stored', id: orders.store.id })
+      this.put({ kind: 'stored', id: orders.store.id }, this.batchDelay)
     }
     for (const { group, from, to } of orders.readLog) {
       const entries = (this.log.get(group) ?? []).filter(({ index }) => index >= from && index <= to)

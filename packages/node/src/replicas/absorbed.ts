@@ -1,4 +1,4 @@
-import { EMPTY, equalBytes, isEmptyRange, type GroupId } from '@kvorum/model'
+import { assert, EMPTY, equalBytes, isEmptyRange, type GroupId } from '@kvorum/model'
 import { beginInstall, finishInstall, overlayPut, unmarkRetired } from '@kvorum/machine'
 import { MERGES_FROM_LEVEL } from '@kvorum/placement'
 import { hasState } from '../state/groupMachine.js'
@@ -8,7 +8,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync } from '../store/flush.js'
 import { stopBorrowing } from '../transactions/lending.js'
 import { restartMerged } from '../watch/merged.js'
-import { areClaimsKnown, NO_KEYS } from './claims.js'
+import { areClaimsKnown, isServedByOther, NO_KEYS } from './claims.js'
 import { closeReplica } from './replicas.js'
 
 /** Removes what this node still has of shards that were merged into others. Part of the duties. */
@@ -43,6 +43,10 @@ function isUseless(state: NodeState, { raft, quarantined, range }: Group): boole
 function discard(turn: Turn, group: Group): void {
   const { state } = turn
   const rows = { group: group.id, range: group.range ?? NO_KEYS }
+  assert(
+    !isServedByOther(state, rows.range, group.id),
+    () => `the old replica of shard ${group.id} has keys that another replica of this node serves`,
+  )
   note(turn, 'info', 'Deleting the old replica of a shard that was merged', { group: group.id })
   for (const row of beginInstall(rows, EMPTY, state.options.checksum)) overlayPut(state.overlay, row)
   dissolve(turn, group)

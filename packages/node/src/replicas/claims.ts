@@ -1,4 +1,5 @@
 import { rangeContains, rangesOverlap, type GroupId, type KeyRange } from '@kvorum/model'
+import { hasState } from '../state/groupMachine.js'
 import type { Group, NodeState } from '../state/state.js'
 import { metaOf } from '../state/membership.js'
 
@@ -15,6 +16,12 @@ function claimsOfOthers({ replicas, groups }: NodeState, besides: GroupId): KeyR
 
 export const isTaken = (state: NodeState, range: KeyRange, besides: GroupId): boolean =>
   claimsOfOthers(state, besides).some(claim => rangesOverlap(claim, range))
+
+/** Deleting the rows of these keys would lose data. */
+export const isServedByOther = ({ groups }: NodeState, range: KeyRange, besides: GroupId): boolean =>
+  [...groups.values()].some(
+    other => other.id !== besides && hasState(other) && rangesOverlap(other.machine.shard!.range, range),
+  )
 
 /** Every replica in the store has been found and loaded. */
 export const areClaimsKnown = ({ dormant, groups }: NodeState): boolean =>

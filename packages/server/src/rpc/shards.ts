@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { decodeReply, groupId, LIMITS, nodeId, ok, refuse, type NodeId, type Result } from '@kvorum/model'
 import type { GroupId, ShardsView, ShardView } from '@kvorum/model'
 import { encodeMetaCommand, replicasAfter, whyApart, type MetaCommand } from '@kvorum/placement'
@@ -135,6 +136,8 @@ async function withLeaders(edge: Edge, call: Pick<Call, 'signal' | 'stages'>): P
     .slice(0, LIMITS.leadersAskedMax)
   if (elsewhere.length === 0) return view
   const options = { ...requestOptions(edge, call), timeoutMs: LEADERS_MS }
+  // Each request listens to the client's signal, and Node.js warns of a leak from eleven on.
+  setMaxListeners(0, call.signal)
   await Promise.all(
     elsewhere.map(({ group, range }) => node.request({ kind: 'follow', group, range, after: 0 }, options)),
   )
