@@ -66,7 +66,9 @@ export function orderPersist(turn: Turn): void {
   let clientBytes = 0
   for (const group of persisting.pending) {
     if (group.raft === null || !hasReady(group.raft, true)) continue
-    const part = essentialPart(turn.state, group)
+    const part = group.splitUnsynced
+      ? { upTo: group.raft.submitted, clientBytes: 0 }
+      : essentialPart(turn.state, group)
     const ready = collectReady(turn, group, true, part.upTo)
     if (ready.persist === null) continue
     clientBytes += part.clientBytes

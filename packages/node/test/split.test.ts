@@ -1,4 +1,5 @@
 import t from 'tap'
+import { runStep, storedGroups } from '@kvorum/machine'
 import { groupId, utf8, type ClientResult, type GroupId } from '@kvorum/model'
 import { encodeMetaCommand, shardMapProblem } from '@kvorum/placement'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
@@ -189,6 +190,24 @@ t.test('a replica that was away gets both halves, by the log or by snapshots', a
     t.strictSame(keysIn(away, groupId(1)), { start: '', end: 'k2' })
     t.strictSame(pairs(cluster.ask(away, get(ALL))), pairs(cluster.ask(others[0]!, get(ALL))))
   }
+})
+
+t.test('no replica has entries of the right half before its store has the split', async t => {
+  const cluster = started()
+  for (const node of cluster.nodes) node.batchDelay = 300
+  reply(cluster.ask(cluster.nodes[0]!, put('x', 'before')))
+  cluster.run(250)
+  const right = rightOf(splitAt(cluster, cluster.nodes[0]!, 'k'))
+  const hasEntries = (node: MiniNode): boolean => (node.log.get(right)?.length ?? 0) > 0
+  const hasSplit = (node: MiniNode): boolean =>
+    runStep(storedGroups(), need => node.fetchNow(need)).includes(right)
+  let tooEarly = 0
+  cluster.until(() => {
+    tooEarly += cluster.nodes.filter(node => hasEntries(node) && !hasSplit(node)).length
+    return cluster.nodes.every(hasEntries)
+  })
+  t.equal(tooEarly, 0)
+  t.ok(cluster.ask(cluster.nodes[0]!, put('x', 'after')).ok)
 })
 
 t.test('what is asked wrongly is refused, and nothing is half-done', async t => {

@@ -53,6 +53,7 @@ export const emptyGroup = (
   installing: null,
   waitingOffer: null,
   cleared: null,
+  splitUnsynced: false,
   quarantined: null,
   repairs: createRepairs(),
   durableApplied: 0,

@@ -7,6 +7,7 @@ import { takeEarly } from '../consensus/earlyMessages.js'
 import { startRaft } from '../consensus/startRaft.js'
 import { leads } from '../state/membership.js'
 import { note, type Group, type Turn } from '../state/state.js'
+import { afterNextSync } from '../store/flush.js'
 import { createShardHub } from '../watch/hub.js'
 import { splitMerged } from '../watch/merged.js'
 import { takeDormant } from './dormant.js'
@@ -37,12 +38,25 @@ export function splitHere(turn: Turn, left: Group, index: Index, machine: Machin
   if (right === null || failsClosed(turn, right)) return
   // It only holds its rows, until they are deleted.
   if (state.replicas.dissolved.has(right.id)) return
+  holdLogUntilSynced(turn, right)
   startRaft(turn, right)
   for (const { from, message } of takeEarly(state, right.id, turn.now)) {
     right.heard.set(message.from, from)
     stepGroup(turn, right, { kind: 'receive', now: turn.now, message })
   }
   if (leads(left)) stepGroup(turn, right, { kind: 'campaign', now: turn.now })
+}
+
+/**
+ * Only the store says who the members of the right half are. After a crash, a replica with entries and without that could not ask for the
+ * leadership, and would refuse its vote to all that have fewer entries.
+ */
+function holdLogUntilSynced(turn: Turn, right: Group): void {
+  right.splitUnsynced = true
+  afterNextSync(turn, later => {
+    right.splitUnsynced = false
+    if (later.state.groups.get(right.id) === right) later.touched.add(right)
+  })
 }
 
 function addRight(turn: Turn, left: Group, machine: Machine): Group {
