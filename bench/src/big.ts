@@ -8,12 +8,11 @@ import { positive } from './options.js'
 
 /** Many keys, watchers and leases, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME     keys, watchers or leases
-  --keys N        compared with a hundredth of them (10000000; needs 15 GB of disk)
-  --watchers N    of one key, compared with a tenth of them (10000)
-  --leases N      that end within a second, compared with a tenth of them (100000)`
-
-const TRIALS = { watchers: manyWatchers, leases: manyLeases, keys: manyKeys }
+  --only NAME        keys, watchers or leases
+  --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
+  --distinct-values  the keys get values that cannot be compressed
+  --watchers N       of one key, compared with a tenth of them (10000)
+  --leases N         that end within a second, compared with a tenth of them (100000)`
 
 const { values } = parseArgs({
   options: {
@@ -21,9 +20,16 @@ const { values } = parseArgs({
     keys: { type: 'string', default: '10000000' },
     watchers: { type: 'string', default: '10000' },
     leases: { type: 'string', default: '100000' },
+    'distinct-values': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
+const TRIALS = {
+  watchers: manyWatchers,
+  leases: manyLeases,
+  keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
+}
+
 const names = (['watchers', 'leases', 'keys'] as const).filter(name => name === (values.only ?? name))
 if (values.help || names.length === 0) {
   console.log(USAGE)

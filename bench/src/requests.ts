@@ -15,6 +15,8 @@ export interface KeySpace {
   readonly prefix: string
   readonly keys: number
   readonly valueBytes: number
+  /** Filled with values that have nothing in common. Otherwise only their first bytes differ, and a store can compress them. */
+  readonly distinct?: boolean
 }
 
 const DIGITS = 10
@@ -91,10 +93,11 @@ const PUTS_PER_TXN = 128
 
 /** Transactions that fill the space in order, each key once. */
 export function* fillRequests(space: KeySpace): Generator<Buffer> {
-  const value = valueBytes(space.valueBytes, 7)
+  const shared = valueBytes(space.valueBytes, 7)
   for (let from = 0; from < space.keys; from += PUTS_PER_TXN) {
     const puts: Buffer[] = []
     for (let index = from; index < Math.min(from + PUTS_PER_TXN, space.keys); index++) {
+      const value = space.distinct === true ? valueBytes(space.valueBytes, index + 1) : shared
       if (space.valueBytes >= 4) value.writeUInt32BE(index, 0)
       puts.push(putRequest(keyOf(space, index), value))
     }

@@ -13,7 +13,7 @@ const IN_FLIGHT = 256
 /** Of one core, for all members. */
 const IDLE_SHARE = 0.3
 
-export async function manyKeys(clusters: Clusters, count: number): Promise<string> {
+export async function manyKeys(clusters: Clusters, count: number, distinct: boolean): Promise<string> {
   const rows: string[][] = []
   for (const keys of [Math.ceil(count / 100), count]) {
     const cluster = await clusters.start({
@@ -21,7 +21,7 @@ export async function manyKeys(clusters: Clusters, count: number): Promise<strin
       nodes: 3,
       flags: [`--quota-backend-bytes=${2 ** 33 + keys * 1024}`],
     })
-    rows.push(await rowOf(cluster, { prefix: 'big/', keys, valueBytes: 256 }))
+    rows.push(await rowOf(cluster, { prefix: 'big/', keys, valueBytes: 256, distinct }))
     await clusters.close(cluster)
   }
   return markdownTable(

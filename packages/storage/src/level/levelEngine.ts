@@ -43,6 +43,12 @@ const WRITE_BUFFER_SHARE_MIN = 0.75
  */
 const BLOCK_BYTES = 16 * 1024
 
+/**
+ * Tables, of 2 MB each, whose index and filter LevelDB keeps in memory. With its own limit of 1,000, reads of a store above 2 GB keep
+ * opening tables. It takes at most a fifth of the file descriptors for them.
+ */
+const OPEN_TABLES_MAX = 8_192
+
 /** Rows handed over in one go. */
 const SLICE_ROWS = 512
 
@@ -107,6 +113,7 @@ export class LevelEngine implements StateEngine {
       keyEncoding: 'view',
       valueEncoding: 'view',
       blockSize: BLOCK_BYTES,
+      maxOpenFiles: OPEN_TABLES_MAX,
       cacheSize: cacheBytes,
       writeBufferSize: Math.round(writeBufferBytes * (1 - Math.random() * (1 - WRITE_BUFFER_SHARE_MIN))),
     })
