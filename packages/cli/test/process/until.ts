@@ -19,5 +19,8 @@ export async function until<Value>(
   }
 }
 
-export const holds = (what: string, condition: () => boolean | Promise<boolean>): Promise<true> =>
-  until(what, async () => ((await condition()) ? true : null))
+export const holds = (
+  what: string,
+  condition: () => boolean | Promise<boolean>,
+  deadlineMs = DEADLINE_MS,
+): Promise<true> => until(what, async () => ((await condition()) ? true : null), deadlineMs)
