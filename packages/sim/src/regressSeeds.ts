@@ -321,4 +321,17 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 12,
     found: 'a merge made a new leader commit an entry of an earlier term',
   },
+  {
+    seed: 4,
+    profile: 'slowStores',
+    draw: 12,
+    found: 'a shard that was absorbed while a starting member searched its store was loaded again',
+  },
+  {
+    seed: 12,
+    profile: 'slowStores',
+    draw: 12,
+    found:
+      'two replicas had entries of a new shard, and had lost its members in a crash: it never got a leader',
+  },
 ]

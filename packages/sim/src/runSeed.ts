@@ -5,6 +5,7 @@ import { checkListAppend } from './check/listAppend.js'
 import { kvModel, mayBeOld } from './check/models/kv.js'
 import { checkRevisionOrder } from './check/revisionOrder.js'
 import { Cluster } from './cluster/cluster.js'
+import { demandExpiries } from './demands/expiries.js'
 import { compareStates, crashAll, demand, demandHashes, demandProgress } from './demands/phases.js'
 import { replay } from './demands/replay.js'
 import { Service } from './demands/service.js'
@@ -21,6 +22,7 @@ import { Splitter } from './operators/splitter.js'
 import { Upgrader, usesNext } from './operators/upgrader.js'
 import { planRun, type PlanOptions, type Strike } from './plan/plan.js'
 import { AccessWorkload } from './workloads/accessWorkload.js'
+import { LeaseBursts } from './workloads/leaseBursts.js'
 import { Watchers } from './workloads/watchers.js'
 import { Workload } from './workloads/workload.js'
 import { Merger } from './operators/merger.js'
@@ -91,6 +93,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const mover = new Mover(cluster)
   const upgrader = new Upgrader(cluster)
   const service = new Service(cluster)
+  const bursts = new LeaseBursts(cluster)
   for (const node of cluster.nodes) node.start()
   workload.start()
   watchers.start()
@@ -103,16 +106,19 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   mover.start()
   upgrader.start()
   service.start()
+  bursts.start()
   schedule.runUntil(plan.warmUp + plan.safetyTime)
   operator.finish()
   splitter.stop()
   merger.stop()
   mover.stop()
   service.stop()
+  bursts.stop()
   nemesis.heal()
   upgrader.finish()
   replaceDamaged(cluster)
   demandNobodyNamed(cluster)
+  demandExpiries(cluster, bursts.ids)
   demandProgress(cluster, workload, watchers, access)
   if (plan.swarm.cluster.upgraded)
     demand(cluster, 'what all members know is used', 20 * SECOND, () => usesNext(cluster))

@@ -22,6 +22,7 @@ import type { Micros } from '../determinism/schedule.js'
 import { Access } from '../invariants/access.js'
 import { AutoCompactions } from '../invariants/autoCompactions.js'
 import { Backpressure } from '../invariants/backpressure.js'
+import { checkClaims } from '../invariants/claims.js'
 import { Failure } from '../invariants/failure.js'
 import { InvariantSet } from '../invariants/invariantSet.js'
 import { AgedReads } from '../invariants/agedReads.js'
@@ -197,6 +198,7 @@ export class Observer {
 
   afterTurn(view: NodeView, state: NodeState, orders: Orders): void {
     this.#backpressure.node(state)
+    if (orders.fetch.length > 0 || orders.store !== null) checkClaims(state)
     if (view.map !== state.shards) this.maps.routed((view.map = state.shards))
     for (const group of state.groups.values()) {
       const replica = this.#replica(view, group)

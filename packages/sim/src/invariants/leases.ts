@@ -98,6 +98,11 @@ export class LeaseIntervals {
     if (change !== null) this.changed(change)
   }
 
+  /** The log has granted it, and not ended it. */
+  isAlive(id: LeaseId): boolean {
+    return this.#leases.get(id)?.ended === null
+  }
+
   /** After healing: no key may hang on a lease that ended a while ago. */
   settled(now: Micros): void {
     for (const [id, { ended }] of this.#leases) {

@@ -8,7 +8,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'if (isFrozen(right.machine))',
     replacement: 'if (true)',
     profile: 'merges',
-    seeds: [14],
+    seeds: [5],
   },
   {
     id: 'M68',
@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isFrozen(machine))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [1],
+    seeds: [5],
   },
   {
     id: 'M69',
@@ -26,7 +26,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'takeSession(entry, session);',
     replacement: ';',
     profile: 'merges',
-    seeds: [7],
+    seeds: [13],
   },
   {
     id: 'M70',
@@ -35,7 +35,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [3],
+    seeds: [5],
   },
   {
     id: 'M71',
@@ -81,5 +81,14 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'resends',
     seeds: [9],
+  },
+  {
+    id: 'M78',
+    title: 'the search of the store at a start brings back a shard that was absorbed meanwhile',
+    file: 'node/dist/create.js',
+    text: ' || replicas.dissolved.has(id) || replicas.retired.has(id)',
+    replacement: '',
+    profile: 'slowStores',
+    seeds: [2],
   },
 ]

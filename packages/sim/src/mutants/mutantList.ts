@@ -81,7 +81,7 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     profile: 'members',
-    seeds: [152],
+    seeds: [75],
     breaks: 'I12',
   },
   {
@@ -91,7 +91,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (isJoint(raft.config) || newestConfig(raft).index > raft.commit)',
     replacement: 'if (isJoint(raft.config))',
     profile: 'members',
-    seeds: [3],
+    seeds: [5],
     breaks: 'I12',
   },
   {
@@ -101,7 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'Math.min(reachedBy(config.voters, match), reachedBy(config.outgoing, match))',
     replacement: 'reachedBy(config.voters, match)',
     profile: 'members',
-    seeds: [8],
+    seeds: [16],
     breaks: 'I8',
   },
   {
@@ -129,7 +129,7 @@ export const MUTANTS: readonly Mutant[] = [
       { file: 'node/dist/members/roster.js', text: '    leaveIfRemoved(turn);', replacement: '' },
     ],
     profile: 'members',
-    seeds: [23],
+    seeds: [1],
   },
   {
     id: 'M19',
@@ -145,7 +145,7 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     profile: 'members',
-    seeds: [14],
+    seeds: [3],
     breaks: 'I14',
   },
   {
@@ -157,7 +157,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].map(row => row()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [23],
+    seeds: [18],
     breaks: 'I6',
   },
   {
@@ -177,7 +177,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (reply !== undefined)\n        return { kind: 'repeated', reply };",
     replacement: '',
     profile: 'swarm',
-    seeds: [6],
+    seeds: [5],
     breaks: 'I41',
   },
   {
@@ -207,7 +207,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'worked !== null && publishedAt !== 0;',
     replacement: 'worked !== null;',
     profile: 'elections',
-    seeds: [8],
+    seeds: [1],
     breaks: 'I39',
   },
   {
@@ -217,7 +217,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'return hidden.publishedAt === 0 ? hidden.looked >= index : hidden.publishedAt > index;',
     replacement: 'return true;',
     profile: 'elections',
-    seeds: [2],
+    seeds: [1],
     breaks: 'I39',
   },
   {
@@ -228,7 +228,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'swarm',
     draw: 3,
-    seeds: [30],
+    seeds: [17],
     breaks: 'I49',
   },
   {
@@ -249,7 +249,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'if (shard === null)',
     profile: 'swarm',
     draw: 3,
-    seeds: [32],
+    seeds: [3],
     breaks: 'I50',
   },
   {
@@ -299,7 +299,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'return { log, batch: at };',
     replacement: 'continue;',
     profile: 'powerLoss',
-    seeds: [2],
+    seeds: [1],
     breaks: 'I5',
   },
   {
@@ -337,7 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'const turns = 0;\n    group.opening = null;',
     profile: 'blackouts',
     virtualSeconds: 16,
-    seeds: [7],
+    seeds: [1],
     breaks: 'I55',
   },
 ]

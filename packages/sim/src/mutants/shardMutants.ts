@@ -48,7 +48,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'rowsOf(right);',
     profile: 'shards',
     draw: 7,
-    seeds: [2],
+    seeds: [1],
     breaks: 'I5',
   },
   {
@@ -98,7 +98,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [32],
+    seeds: [2],
     breaks: 'I39',
   },
   {
@@ -143,7 +143,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 7,
-    seeds: [2],
+    seeds: [6],
     breaks: 'I29',
   },
   {
@@ -184,7 +184,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: ';',
     profile: 'sessions',
     draw: 11,
-    seeds: [44],
+    seeds: [1],
   },
   {
     id: 'M62',
@@ -194,7 +194,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '? () => undefined',
     profile: 'sessions',
     draw: 11,
-    seeds: [2],
+    seeds: [1],
   },
   {
     id: 'M63',
@@ -204,7 +204,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [41],
+    seeds: [4],
   },
   {
     id: 'M64',
@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isSplitUndecided(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [9],
+    seeds: [31],
   },
   {
     id: 'M65',
@@ -223,7 +223,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'if (false)',
     profile: 'moves',
     draw: 12,
-    seeds: [4],
+    seeds: [3],
   },
   {
     id: 'M66',
@@ -234,6 +234,26 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 12,
     seeds: [10],
+  },
+  {
+    id: 'M76',
+    title: 'a lease that was renewed while it waited for its turn is revoked',
+    file: 'node/dist/leases/leases.js',
+    text: 'if (isExpired(leases, id, turn.now))',
+    replacement: 'if (leases.deadlines.has(id))',
+    profile: 'expiries',
+    seeds: [2],
+    breaks: 'I35',
+  },
+  {
+    id: 'M77',
+    title: 'expired leases that find no room are forgotten',
+    file: 'node/dist/leases/leases.js',
+    text: '>= LIMITS.expiryPartsMax)',
+    replacement: '>= LIMITS.expiryPartsMax && !leases.spread.clear())',
+    profile: 'expiries',
+    seeds: [2],
+    breaks: 'I60',
   },
   ...MERGE_MUTANTS,
 ]

@@ -38,8 +38,13 @@ export class StoreJobs {
     }
     const answer = this.#engine.fetchSync(need, open)
     const quick = need.scans.length === 0
-    const delay = quick ? this.#random.int(1, 100) : this.#random.int(20, 1_000)
+    const delay = quick ? this.#random.int(1, 100) : this.#random.int(20, 1_000) + this.#slowness()
     this.#events.later(delay, 'fetched', () => this.#events.put({ kind: 'fetched', id, answer }))
+  }
+
+  #slowness(): Micros {
+    const { slowScanMax = 0 } = this.#faults()
+    return slowScanMax === 0 ? 0 : this.#random.int(0, slowScanMax)
   }
 
   closeView(view: number): void {
@@ -51,7 +56,7 @@ export class StoreJobs {
 
   write({ id, writes, sync }: NonNullable<Orders['store']>): void {
     const { syncMean, slowSyncChance, slowSyncMax } = this.#faults()
-    let time = this.#random.int(50, 2_000)
+    let time = this.#random.int(50, 2_000) + 10 * this.#slowness()
     if (sync) time += Math.round(this.#random.exponential(syncMean))
     if (this.#random.chance(slowSyncChance)) time += this.#random.int(0, slowSyncMax)
     this.#events.later(time, 'store', () => {

@@ -57,7 +57,13 @@ export class Nemesis {
     const { network, nodes, world } = this.#cluster
     network.heal()
     network.calm()
-    world.diskFaults = { ...world.diskFaults, syncMean: 2_000, slowSyncChance: 0, errorChance: 0 }
+    world.diskFaults = {
+      ...world.diskFaults,
+      syncMean: 2_000,
+      slowSyncChance: 0,
+      errorChance: 0,
+      slowScanMax: 0,
+    }
     for (const node of nodes) {
       node.disk.setCapacity(Infinity)
       node.clock.thaw()

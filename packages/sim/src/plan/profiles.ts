@@ -4,9 +4,11 @@ import { CALM_LINK } from '../network/faults.js'
 import {
   withBrokenClocks,
   withBrokenDisks,
+  withExpiries,
   withMerges,
   withPairs,
   withResends,
+  withSlowStores,
   withUpgrades,
   type ShardFaults,
 } from './shardFaults.js'
@@ -54,6 +56,8 @@ export type ProfileName =
   | 'merges'
   | 'pairs'
   | 'resends'
+  | 'expiries'
+  | 'slowStores'
   | 'stalls'
   | 'overload'
 
@@ -299,6 +303,10 @@ export function applyProfile(
       return sharded(withMerges, ['shards', 'moves', 'sessions'])
     case 'resends':
       return sharded(withResends, ['sessions'])
+    case 'expiries':
+      return sharded(withExpiries, ['shards', 'moves', 'merges'])
+    case 'slowStores':
+      return sharded(withSlowStores)
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
@@ -480,4 +488,6 @@ export const PROFILES: readonly ProfileName[] = [
   'merges',
   'pairs',
   'resends',
+  'expiries',
+  'slowStores',
 ]

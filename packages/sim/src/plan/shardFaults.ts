@@ -1,6 +1,6 @@
 import { LEVEL } from '@kvorum/model'
 import type { Random } from '../determinism/random.js'
-import { SECOND } from '../determinism/schedule.js'
+import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { NEVER, type Recurring, type SwarmOptions } from './swarm.js'
 
 /** Adds one family of faults to a run with several shards. */
@@ -127,5 +127,40 @@ export const withResends: ShardFaults = (base, random) => {
       losesAnswers: true,
     },
     faults: { ...faults, crash: { ...faults.crash, every: faults.crash.every * 4 } },
+  }
+}
+
+/** More leases with keys in other shards expire together than are revoked at a time. */
+export const withExpiries: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = lighten(base, random)
+  return {
+    ...base,
+    cluster: { ...cluster, dataGroups: random.int(3, 6), splitBytes: 0, busyRequests: 0 },
+    workload: {
+      ...workload,
+      rate: Math.min(5, workload.rate),
+      safetyTime: 11 * SECOND,
+      leaseBurst: random.pick([50, 100]),
+    },
+    faults: { ...faults, crash: { ...faults.crash, every: faults.crash.every * 2 } },
+  }
+}
+
+/** Many shards on slow stores: a member that restarts is still searching its store while shards are merged, split and moved. */
+export const withSlowStores: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = lighten(base, random)
+  const reshaped = { dataGroups: 16, oracle: true, dense: false, splitBytes: 0, busyRequests: 0 }
+  return {
+    ...base,
+    cluster: { ...cluster, ...reshaped, splitEvery: SECOND / 2, mergeEvery: SECOND / 2 },
+    tuning: { ...base.tuning, pageRowsMax: 100, pageBytesMax: 100_000 },
+    workload: { ...workload, watchers: 0, rate: Math.min(3, workload.rate), safetyTime: 20 * SECOND },
+    faults: {
+      ...faults,
+      crash: { every: SECOND, lastsMax: SECOND / 4, powerLoss: true, allAtOnceChance: 0 },
+      partition: { ...faults.partition, ...NEVER },
+      membership: NEVER,
+      disk: { ...faults.disk, slowScanMax: random.pick([30, 100]) * MILLISECOND },
+    },
   }
 }

@@ -143,6 +143,8 @@ export interface WorkloadOptions {
   readonly sessionsEnd: boolean
   /** Half of the answers to writes of sessions are lost, and the client is slow to send the write again. */
   readonly losesAnswers?: boolean
+  /** Now and then so many leases are granted at once, and left to expire together. */
+  readonly leaseBurst?: number
   /** Lists and accounts of one transaction lie in all groups; else there are no accounts. */
   readonly listsAcross: boolean
   /** A compaction about this often; 0 is never. */
@@ -198,6 +200,8 @@ export interface DiskFaults {
   readonly rowRotChance: number
   /** The same of whole sectors of the log: lost, torn or stale. Absent: none. */
   readonly sectorChance?: number
+  /** A scan of the state store takes up to so much longer, and a batch up to ten times that. Absent: neither does. */
+  readonly slowScanMax?: Micros
 }
 
 export interface ClockFaults {

@@ -1,5 +1,4 @@
 import {
-  decodeReply,
   leaseId,
   NO_LEASE,
   prefixRange,
@@ -21,6 +20,7 @@ import { keyPrefix } from '../plan/plan.js'
 import type { WorkloadKind } from '../plan/swarm.js'
 import { BankWorkload } from './bankWorkload.js'
 import { Client, SEND_AGAIN_AFTER_MAX, SENDINGS_MAX, type Outcome } from './client.js'
+import { keepAlive } from './keepAlive.js'
 import { del, get, modIs, put, range } from './requests.js'
 import { SessionWorkload } from './sessionWorkload.js'
 
@@ -386,12 +386,7 @@ export class Workload {
         done(outcome)
       })
     } else if (choice < 0.45) {
-      client.ask({ kind: 'leaseKeepAlive', id: lease.id }, (outcome, call) => {
-        if (outcome.kind === 'ok' && renewedTtl(outcome) > 0) {
-          observer.leases.renewed(lease.id, call - 2 * MILLISECOND)
-        }
-        done(outcome)
-      })
+      keepAlive(client, lease.id, done)
     } else if (choice < 0.55) {
       this.#ask(client, group, { kind: 'leaseRevoke', lease: lease.id }, done)
     } else if (choice < 0.65) {
@@ -423,9 +418,4 @@ export class Workload {
     }
     again()
   }
-}
-
-function renewedTtl(outcome: Outcome & { kind: 'ok' }): number {
-  const reply = decodeReply(outcome.result.value.body)
-  return reply.kind === 'leaseRenewed' ? reply.ttl : 0
 }

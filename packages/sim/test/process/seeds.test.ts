@@ -39,6 +39,7 @@ t.test('seeds of the other profiles', async t => {
     ['overload', 1],
     ['merges', 1],
     ['pairs', 1],
+    ['expiries', 1],
   ] as const
   for (const [profile, seeds] of runs) {
     const { status, lines } = sim('--profile', profile, '--seeds', String(seeds), '--from', '1')
