@@ -9,8 +9,6 @@ import { demandProgress, type Workloads } from './workloads/demands.js'
 const HOLD_MS = [1_000, 2_000] as const
 /** A fault that is to interrupt a change starts within this time after the request. */
 const INTERRUPT_MS = 60
-/** Late in a long run a member may need dozens of snapshots, and each reads the whole history, which is never compacted here. */
-const CATCH_UP_MS = 300_000
 
 /** Leader and follower are those of a random shard. */
 export type Target = 'leader' | 'follower' | 'all'
@@ -83,7 +81,7 @@ export class Nemesis {
   }
 
   async #recover(): Promise<void> {
-    for (const node of this.rig.cluster.nodes) await node.healthy(CATCH_UP_MS)
+    await this.rig.cluster.healthy()
     await demandProgress(this.#workloads, 'after the fault')
   }
 }

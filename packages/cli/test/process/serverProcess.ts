@@ -130,8 +130,8 @@ export class ServerProcess {
   }
 
   /** Until it answers a linearizable read. */
-  healthy(deadlineMs = DEADLINE_MS): Promise<true> {
-    return holds(`${this.plan.name} to be healthy`, () => this.#healthy(), deadlineMs)
+  healthy(): Promise<true> {
+    return holds(`${this.plan.name} to be healthy`, () => this.#healthy())
   }
 
   /** Null where it gives no answer. */

@@ -19,8 +19,5 @@ export async function until<Value>(
   }
 }
 
-export const holds = (
-  what: string,
-  condition: () => boolean | Promise<boolean>,
-  deadlineMs = DEADLINE_MS,
-): Promise<true> => until(what, async () => ((await condition()) ? true : null), deadlineMs)
+export const holds = (what: string, condition: () => boolean | Promise<boolean>): Promise<true> =>
+  until(what, async () => ((await condition()) ? true : null))
