@@ -118,10 +118,10 @@ export {
   finishInstall,
   inAnySnapshot,
   inSnapshot,
-  isSharedScan,
   type ShardRows,
   snapshotScans,
 } from './replica/snapshot.js'
+export { beginWalk, isWalked, plainWalk, type ShardWalk, walkOn } from './replica/shardWalk.js'
 export { storedGroups } from './replica/storedGroups.js'
 export { expectWholeHistory } from './replica/wholeHistory.js'
 export { applyAbsorb, applyRefused, applyWiden, leasesToWiden } from './apply/merge.js'

@@ -6,17 +6,26 @@ import {
   pointRange,
   rangeContains,
   stamped,
+  toHex,
   utf8,
   type Op,
   type ShardCommand,
+  type StoreRow,
+  type StoreScan,
 } from '@kvorum/model'
 import {
   applySplit,
+  beginWalk,
+  clearScans,
   compactPhysically,
   createOverlay,
   hasPhysicalCompaction,
+  inSnapshot,
+  isWalked,
   loadMachine,
   runStep,
+  snapshotScans,
+  walkOn,
   type Machine,
 } from '@kvorum/machine'
 import { createRandom, type Random } from './random.js'
@@ -53,6 +62,18 @@ class Shards {
         : { kind: 'put', key, value: utf8(value), ...plain }
     const shard = this.all.find(({ machine }) => rangeContains(machine.range, key))!
     this.#apply(shard, { kind: 'write', op }, ++this.revision)
+  }
+
+  /** Puts keys of the last shard in one transaction, behind `idle` operations that change nothing. */
+  changeTogether(keys: readonly Uint8Array[], idle: number): void {
+    const plain = { lease: NO_LEASE, prevKv: false, ignoreValue: false, ignoreLease: false }
+    const nothing: Op = { kind: 'delete', range: pointRange(utf8('dz')), prevKv: false }
+    const success = [
+      ...Array.from({ length: idle }, () => nothing),
+      ...keys.map((key): Op => ({ kind: 'put', key, value: utf8('v'), ...plain })),
+    ]
+    const op: Op = { kind: 'txn', compares: [], success, failure: [] }
+    this.#apply(this.all.at(-1)!, { kind: 'write', op }, ++this.revision)
   }
 
   compact(shard: number, revision: number): void {
@@ -114,3 +135,80 @@ t.test('shards that are compacted together end as they would alone, wherever eac
     t.equal(together.dump().join('\n'), alone.dump().join('\n'), `seed ${seed}`)
   }
 })
+
+const allOf = ({ store }: Shard, scans: readonly StoreScan[]): StoreRow[] =>
+  scans.flatMap(scan => store.page({ ...scan, rowsMax: Infinity, bytesMax: Infinity }).rows)
+
+const ownKeys = ({ machine }: Shard, rows: readonly StoreRow[]): string =>
+  [...new Set(rows.filter(({ key }) => inSnapshot(machine, key)).map(({ key }) => toHex(key)))].sort().join()
+
+/** One is too long to be remembered, and one has to be escaped. */
+const QUIET_KEYS = ['d0', 'd1', 'd2', 'd3', 'd4', 'd\0', 'd'.repeat(300)].map(key => utf8(key))
+
+/** All rows that a walk reads, and those that it leaves to a pass over the shared tables. */
+function walked(
+  shard: Shard,
+  scans: readonly StoreScan[],
+  random: Random,
+  hasAllVersions = true,
+): StoreRow[] {
+  const walk = beginWalk(shard.machine, scans, hasAllVersions)
+  const size = { rowsMax: random.pick([1, 3, 512]), bytesMax: random.pick([1, 100, 100_000]) }
+  const rows: StoreRow[] = []
+  while (!isWalked(walk))
+    rows.push(...runStep(walkOn(walk, checksum, size), need => shard.store.answer(need)).rows)
+  return [...rows, ...allOf(shard, walk.shared)]
+}
+
+t.test('a walk finds every row of a shard, wherever its compaction stands', async t => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const random = createRandom(seed)
+    const world = new Shards()
+    const wrong: string[] = []
+    for (let round = 0; round < 5; round++) {
+      for (let burst = 0; burst < 4; burst++) {
+        changeSome([world], random, 150)
+        for (let left = random.below(6); left > 0; left--)
+          world.change(random.pick(QUIET_KEYS), random.chance(0.3) ? null : 'v')
+        world.changeTogether(
+          QUIET_KEYS.filter(() => random.chance(0.5)),
+          random.below(6),
+        )
+      }
+      const revision = world.revision - random.below(500)
+      for (const shard of world.all.keys()) if (random.chance(0.4)) world.compact(shard, revision)
+      if (random.chance(0.7)) world.pageTogether()
+      flush(world.all[0]!)
+      for (const shard of world.all) {
+        const scans = random.pick([snapshotScans, clearScans])(shard.machine)
+        if (ownKeys(shard, walked(shard, scans, random)) !== ownKeys(shard, allOf(shard, scans)))
+          wrong.push(`shard ${shard.machine.group} in round ${round}`)
+      }
+    }
+    t.strictSame(wrong, [], `seed ${seed}`)
+  }
+})
+
+t.test(
+  'the walk of a quiet shard skips the history of the others, unless versions may be missing',
+  async t => {
+    const random = createRandom(1)
+    const world = new Shards()
+    for (let round = 0; round < 10; round++) {
+      world.change(utf8('d'), `${round}`)
+      for (let left = 200; left > 0; left--) world.change(utf8('a'), 'v')
+    }
+    flush(world.all[0]!)
+    const quiet = world.all[3]!
+    const scans = clearScans(quiet.machine)
+    const rows = walked(quiet, scans, random)
+    t.ok(rows.every(({ key }) => inSnapshot(quiet.machine, key)))
+    t.equal(ownKeys(quiet, rows), ownKeys(quiet, allOf(quiet, scans)))
+
+    const [current] = rows
+    quiet.store.write([{ key: current!.key, value: utf8('damaged') }])
+    t.equal(ownKeys(quiet, walked(quiet, scans, random)), ownKeys(quiet, rows), 'with a damaged version')
+    quiet.store.write([{ key: current!.key, value: null }])
+    t.equal(ownKeys(quiet, walked(quiet, scans, random, false)), ownKeys(quiet, rows.slice(1)), 'without one')
+  },
+)

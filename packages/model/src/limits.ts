@@ -234,6 +234,8 @@ export const LIMITS = {
   /** One chunk of a snapshot, and chunks the receiver allows in flight. */
   snapshotChunkBytes: 1 * MiB,
   snapshotCreditChunks: 4,
+  /** Rows of one page where a shard is sent or deleted. On a busy node every page waits for its turn. */
+  snapshotPageRowsMax: 512,
   /** A replica whose rows are found damaged more often than this within the time is not filled again: its disk is broken... */
   repairsMax: 3,
   repairsWithinMs: 24 * 60 * 60 * 1000,

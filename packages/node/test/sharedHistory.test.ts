@@ -13,15 +13,20 @@ const ROUNDS = 200
 const CHANGES = KEYS.length * ROUNDS
 const VALUES = KEYS.map(key => `${key}=${ROUNDS}`).join(' ')
 
-/** Each key in a shard of its own. */
-function written(options: MiniOptions = {}): MiniCluster {
+/** Each key has a shard of its own. */
+function started(options: MiniOptions): MiniCluster {
   const ranges = KEYS.map((key, at): KeyRange => ({
     start: utf8(at === 0 ? '' : key),
     end: at + 1 < KEYS.length ? utf8(KEYS[at + 1]!) : null,
   }))
   const cluster = new MiniCluster({ ranges, oracle: true, ...options })
-  const node = cluster.nodes[0]!
   cluster.run(1_000)
+  return cluster
+}
+
+function written(options: MiniOptions = {}): MiniCluster {
+  const cluster = started(options)
+  const node = cluster.nodes[0]!
   for (let round = 1; round < ROUNDS; round++) for (const key of KEYS) node.request(put(key, `${round}`))
   cluster.until(() => node.results.size === CHANGES - KEYS.length)
   for (const key of KEYS) reply(cluster.ask(node, put(key, `${ROUNDS}`)))
@@ -67,4 +72,43 @@ t.test('one pass clears all shards whose merges a member has missed', async t =>
   t.ok(read <= 5 * CHANGES, `${read} rows were read for ${CHANGES} changes`)
   t.strictSame(keysInHistory(away).sort(), keysInHistory(cluster.nodes[0]!).sort())
   t.equal(valuesAt(away), VALUES)
+})
+
+const historyOf = ({ rows }: MiniNode): string =>
+  [...rows.values()]
+    .filter(({ key }) => key[0] === HISTORY)
+    .map(({ key, value }) => Buffer.concat([key, value]).toString('hex'))
+    .sort()
+    .join()
+
+const QUIET_KEYS = KEYS.slice(1)
+const BUSY_WRITES = 600
+
+/** Many writes of the first key, then one of each of the others. */
+function writeUnevenly(cluster: MiniCluster, value: string, busyWrites: number): void {
+  const node = cluster.nodes[0]!
+  const answered = node.results.size + busyWrites
+  for (let write = 0; write < busyWrites; write++) node.request(put('a', value))
+  cluster.until(() => node.results.size === answered)
+  for (const key of QUIET_KEYS) reply(cluster.ask(node, put(key, value)))
+}
+
+t.test('snapshots of quiet shards do not read the history of a busy one', async t => {
+  const cluster = started({ limits: { snapshotEntries: 2, catchUpEntries: 1, flushAfterMs: 5 } })
+  const [node, , away] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  for (const value of ['1', '2', '3', '4']) writeUnevenly(cluster, value, BUSY_WRITES)
+  const revision = revisionOf(cluster.ask(node, put('b', '4')))
+  cluster.run(1_000)
+  away.kill()
+  cluster.run(3_000)
+  for (const value of ['5', '6', '7', '8', '9']) writeUnevenly(cluster, value, 0)
+  const readByAll = (): number => cluster.nodes.reduce((sum, each) => sum + historyRead(each), 0)
+  const before = readByAll()
+  away.restart()
+  cluster.until(() => away.state.counters.snapshotsInstalled >= QUIET_KEYS.length)
+  cluster.run(3_000)
+  const read = readByAll() - before
+  t.ok(read < 3 * revision, `${read} rows were read, and the history has ${revision}`)
+  t.equal(historyOf(away), historyOf(node))
+  t.equal(valuesAt(away), ['a=4', ...QUIET_KEYS.map(key => `${key}=9`)].join(' '))
 })

@@ -42,7 +42,7 @@ function isUseless(state: NodeState, { raft, quarantined, range }: Group): boole
 /** Behind the mark of a snapshot, so that a restart finds a replica without a state, and begins again. */
 function discard(turn: Turn, group: Group): void {
   const { state } = turn
-  const rows = { group: group.id, range: group.range ?? NO_KEYS }
+  const rows = { group: group.id, range: group.range ?? NO_KEYS, hasAllVersions: hasState(group) }
   assert(
     !isServedByOther(state, rows.range, group.id),
     () => `the old replica of shard ${group.id} has keys that another replica of this node serves`,

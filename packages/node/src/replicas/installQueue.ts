@@ -4,8 +4,8 @@ import type { Group, NodeState, Turn } from '../state/state.js'
 import { beginInstall, type SnapshotOffer } from './snapshotInstall.js'
 
 /**
- * A node installs only a few snapshots at a time. Each one reads the history of all shards, on both sides. Begun together, a hundred
- * would all end at the last moment, and a restart or a change of leader before that would lose the work on all of them.
+ * A node installs only a few snapshots at a time. Begun together, a hundred would all end at the last moment, and a
+ * restart or a change of leader before that would lose the work on all of them.
  */
 export interface WaitingOffer {
   readonly offer: SnapshotOffer

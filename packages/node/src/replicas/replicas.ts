@@ -20,7 +20,7 @@ import { failCall, type Call } from '../calls/calls.js'
 import { stepGroup } from '../consensus/consensus.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
-import { forgetState } from '../state/groupMachine.js'
+import { forgetState, hasState } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
 import { clearRows } from '../store/clearRows.js'
@@ -100,13 +100,14 @@ function retire(turn: Turn, group: Group): void {
   const range = group.machine.shard?.range ?? group.range
   if (id === META_GROUP || range === null) return
   note(turn, 'info', 'A shard replica moved to another node: deleting its data here', { group: id })
+  const hasAllVersions = hasState(group)
   closeReplica(turn, group)
   // A newcomer begins with every shard that there is: of those that are not for it nothing has come.
   const retired: Retired = { group, range, phase: wasEmpty ? 'gone' : 'clearing' }
   state.replicas.retired.set(id, retired)
   if (wasEmpty) return
   overlayPut(state.overlay, retiredRow(id, { phase: 'clearing', range }, state.options.checksum))
-  afterNextSync(turn, later => clear(later, id, retired))
+  afterNextSync(turn, later => clear(later, id, retired, hasAllVersions))
 }
 
 /** Takes the replica out of everything that this node does. Its rows stay. */
@@ -148,10 +149,11 @@ function sendElsewhere(turn: Turn, group: Group): void {
   for (const call of calls) if (!call.done) turn.routing.push(call)
 }
 
-function clear(turn: Turn, group: GroupId, retired: Retired): void {
+function clear(turn: Turn, group: GroupId, retired: Retired, hasAllVersions: boolean): void {
   clearRows(turn, {
     group,
     range: retired.range,
+    hasAllVersions,
     goesOn: () => turn.state.replicas.retired.get(group) === retired,
     cleared: () => undefined,
     done: later => {
@@ -183,7 +185,7 @@ function readMarks(turn: Turn, meta: MetaState): void {
         const retired = retiredBy(state, group, row)
         if (retired === null) return
         replicas.retired.set(group, retired)
-        if (retired.phase === 'clearing') clear(later, group, retired)
+        if (retired.phase === 'clearing') clear(later, group, retired, false)
       })
     },
     failed: () => {

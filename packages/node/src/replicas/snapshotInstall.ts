@@ -27,7 +27,7 @@ import { stepGroup } from '../consensus/consensus.js'
 import { rosterApplied } from '../members/roster.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
-import { forgetState, keepFoundings, loadGroup } from '../state/groupMachine.js'
+import { forgetState, hasState, keepFoundings, loadGroup } from '../state/groupMachine.js'
 import { nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
@@ -75,6 +75,7 @@ export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): vo
   const from = nodeOfReplica(group, offer.from)
   if (from === null || group.installing !== null || group.repairs.givenUp) return
   const { quarantined, rangeLost } = group
+  const hasAllVersions = hasState(group) || (quarantined === null && group.cleared !== null)
   if (!reclaimRange(turn.state, group)) return
   // The damaged row may have been this mark, which clearing leaves alone.
   if (rangeLost) overlayPut(turn.state.overlay, unmarkRetired(group.id))
@@ -106,13 +107,13 @@ export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): vo
   forgetState(group.machine)
   resetApplying(group.applying)
   stepGroup(turn, group, { kind: 'stateLost' })
-  clearOldRows(turn, group, installing)
+  clearOldRows(turn, group, installing, hasAllVersions)
 }
 
 const NO_BYTES = new Uint8Array(0)
 
 /** Of all keys that this replica has, or may have, rows of. */
-function clearOldRows(turn: Turn, group: Group, installing: Installing): void {
+function clearOldRows(turn: Turn, group: Group, installing: Installing, hasAllVersions: boolean): void {
   const { range, id } = group
   const config = group.raft?.configs[0]?.config
   if (range !== null) {
@@ -124,7 +125,7 @@ function clearOldRows(turn: Turn, group: Group, installing: Installing): void {
   // Rows are cleared as the store lists them: what earlier entries, or an earlier attempt, left in front of it
   // has to be in it first.
   afterNextSync(turn, later => {
-    if (group.installing === installing) clearKeys(later, group, installing)
+    if (group.installing === installing) clearKeys(later, group, installing, hasAllVersions)
   })
 }
 
@@ -152,11 +153,12 @@ function fitsHere(turn: Turn, group: Group, installing: Installing, meta: Snapsh
   group.range = range
   installing.phase = 'clearing'
   installing.asked = false
-  clearOldRows(turn, group, installing)
+  // Its own rows are gone, and whoever had the other keys has deleted theirs.
+  clearOldRows(turn, group, installing, true)
   return false
 }
 
-function clearKeys(turn: Turn, group: Group, installing: Installing): void {
+function clearKeys(turn: Turn, group: Group, installing: Installing, hasAllVersions: boolean): void {
   const pull = (later: Turn): void => {
     installing.phase = 'pulling'
     driveInstall(later, group)
@@ -166,9 +168,11 @@ function clearKeys(turn: Turn, group: Group, installing: Installing): void {
     pull(turn)
     return
   }
+  group.cleared = null
   clearRows(turn, {
     group: group.id,
     range,
+    hasAllVersions,
     goesOn: () => group.installing === installing,
     cleared: later => {
       installing.lastHeardAt = later.now

@@ -10,7 +10,17 @@ import {
   type StoreRow,
   type StoreScan,
 } from '@kvorum/model'
-import { checkRow, inSnapshot, loadMachine, pageRowsOf, snapshotScans } from '@kvorum/machine'
+import {
+  beginWalk,
+  checkRow,
+  inSnapshot,
+  isWalked,
+  loadMachine,
+  plainWalk,
+  snapshotScans,
+  walkOn,
+  type ShardWalk,
+} from '@kvorum/machine'
 import { decodeMetaRow, META_ROW, META_ROWS } from '@kvorum/placement'
 import { decodeConfig } from '@kvorum/raft'
 import { stepGroup } from '../consensus/consensus.js'
@@ -44,7 +54,7 @@ export interface SnapshotStream {
 interface Source {
   readonly view: number
   readonly meta: SnapshotMeta
-  readonly scans: StoreScan[]
+  walk: ShardWalk
   /** Whether it belongs to the state. A row that is damaged is sent to nobody: it throws. */
   readonly keeps: (row: StoreRow) => boolean
   /** The chunk sent last, for a pull whose answer was lost; null before the first. */
@@ -185,7 +195,7 @@ function* openSource(
       term: appliedTerm,
       config: config.length > 0 ? decodeConfig(config) : group.machine.config!.value,
     }
-    return { view, meta, scans: [META_SCAN], keeps: () => true, last: null }
+    return { view, meta, walk: plainWalk([META_SCAN]), keeps: () => true, last: null }
   }
   const range = group.range ?? ALL_KEYS
   const machine = yield* loadMachine({ group: group.id, range, checksum })
@@ -202,25 +212,24 @@ function* openSource(
     checkRow(checksum, row)
     return true
   }
-  return { view, meta, scans: snapshotScans(machine), keeps, last: null }
+  return { view, meta, walk: beginWalk(machine, snapshotScans(machine), true), keeps, last: null }
 }
 
 /** How many rows it gives at a time is said where it is used. */
 const META_SCAN: StoreScan = { ...META_ROWS, reverse: false, values: true, rowsMax: 1, bytesMax: 1 }
 
 function readAndSend(turn: Turn, stream: SnapshotStream, source: Source, pull: number): void {
-  const { limits } = turn.state.options
   stream.busy = true
   runTask(turn, {
     group: stream.group.id,
     view: source.view,
     keepsView: true,
-    step: readChunk(source, limits.pageRowsMax, limits.snapshotChunkBytes),
+    step: readChunk(source, turn.state.options),
     done: (later, rows) => {
       stream.busy = false
       if (!later.state.streams.has(stream.id)) return
       const chunk = source.last === null ? 0 : source.last.chunk + 1
-      source.last = { chunk, rows, done: source.scans.length === 0 }
+      source.last = { chunk, rows, done: isWalked(source.walk) }
       sendChunk(later, stream, source, pull)
     },
     failed: later => failStream(later, stream),
@@ -239,29 +248,18 @@ function sendChunk(turn: Turn, stream: SnapshotStream, source: Source, pull: num
   stepGroup(turn, stream.group, { kind: 'snapshotSent', to: stream.replica, ok: true })
 }
 
-/** The next rows of the stream; takes finished scans off the list. */
+/** The next rows of the stream. */
 function* readChunk(
   source: Source,
-  rowsMax: number,
-  bytesMax: number,
+  { checksum, limits }: Turn['state']['options'],
 ): Generator<StoreNeed, StoreRow[], StoreAnswer> {
   const rows: StoreRow[] = []
-  let bytes = 0
-  while (source.scans.length > 0 && bytes < bytesMax) {
-    const next = source.scans[0]!
-    const scan = { ...next, rowsMax: pageRowsOf(next, rowsMax), bytesMax: bytesMax - bytes }
-    const { pages } = yield { gets: [], scans: [scan] }
-    const page = pages[0]!
-    for (const row of page.rows) {
-      bytes += row.key.length + row.value.length
-      if (source.keeps(row)) rows.push(row)
-    }
-    const last = page.rows.at(-1)
-    if (page.more && last !== undefined) {
-      source.scans[0] = { ...source.scans[0]!, gte: Buffer.concat([last.key, Buffer.of(0)]) }
-    } else {
-      source.scans.shift()
-    }
+  let bytesMax = limits.snapshotChunkBytes
+  while (!isWalked(source.walk) && bytesMax > 0) {
+    const page = yield* walkOn(source.walk, checksum, { rowsMax: limits.snapshotPageRowsMax, bytesMax })
+    for (const row of page.rows) if (source.keeps(row)) rows.push(row)
+    bytesMax -= page.cost
+    if (isWalked(source.walk)) source.walk = plainWalk(source.walk.shared)
   }
   return rows
 }

@@ -206,7 +206,7 @@ export interface NodeLimits {
   readonly snapshotBytes: number
   readonly snapshotChunkBytes: number
   readonly watchQueueBytesMax: number
-  readonly pageRowsMax: number
+  readonly snapshotPageRowsMax: number
   readonly pageBytesMax: number
 }
 

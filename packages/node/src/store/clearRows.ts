@@ -1,5 +1,6 @@
 import {
   compareBytes,
+  LIMITS,
   META_GROUP,
   successor,
   type GroupId,
@@ -7,16 +8,28 @@ import {
   type StoreAnswer,
   type StoreNeed,
   type StorePage,
+  type StoreRow,
   type StoreScan,
 } from '@kvorum/model'
-import { clearScans, inAnySnapshot, isSharedScan, overlayPut, pageRowsOf } from '@kvorum/machine'
+import {
+  beginWalk,
+  clearScans,
+  inAnySnapshot,
+  isWalked,
+  overlayPut,
+  pageRowsOf,
+  walkOn,
+  type ShardWalk,
+} from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
-import { runTask } from './tasks.js'
+import { runTask, type Work } from './tasks.js'
 
 /** Rows of one shard, or of one that was, to be deleted page by page. */
 export interface Clearing {
   readonly group: GroupId
   readonly range: KeyRange
+  /** No version is missing among them. Then the versions tell where the shard's history rows are. */
+  readonly hasAllVersions: boolean
   /** False ends it: whoever wanted it does not any more. */
   readonly goesOn: () => boolean
   /** A page was deleted. */
@@ -37,17 +50,26 @@ interface Progress {
  * Deletes all rows of the shard but the marks that speak of this store. Rows are found as the store lists them: what
  * is in front of it has to be in it first.
  *
- * History rows and attachments of all shards lie together, so the node has one pass over them. Who joins it half way sees the
- * first half afterwards.
+ * History rows and attachments of all shards lie together, so the node has one pass over them for all that the shard cannot find
+ * by itself. Who joins it half way sees the first half afterwards.
  */
 export function clearRows(turn: Turn, clearing: Clearing): void {
-  const scans = clearScans(clearing)
-  const joinShared = (later: Turn): void => {
-    const pass = later.state.sharedClearing
-    if (pass.push({ clearing, scans: scans.filter(isSharedScan) }) === 1) goOn(later, pass)
+  clearOwn(turn, clearing, beginWalk(clearing, clearScans(clearing), clearing.hasAllVersions))
+}
+
+function clearOwn(turn: Turn, clearing: Clearing, walk: ShardWalk): void {
+  if (!clearing.goesOn()) return
+  const { sharedClearing: pass, options } = turn.state
+  if (isWalked(walk)) {
+    if (pass.push({ clearing, scans: walk.shared }) === 1) goOn(turn, pass)
+    return
   }
-  const own = scans.filter(scan => !isSharedScan(scan))
-  goOn(turn, [{ clearing: { ...clearing, done: joinShared }, scans: own }])
+  const size = { rowsMax: options.limits.snapshotPageRowsMax, bytesMax: LIMITS.pageBytesMax }
+  read(turn, walkOn(walk, options.checksum, size), (later, { rows }) => {
+    if (!clearing.goesOn()) return
+    deleteRows(later, [clearing], rows)
+    clearOwn(later, clearing, walk)
+  })
 }
 
 /** Ends those that have seen everything, and reads the next page for the others. */
@@ -62,24 +84,33 @@ function goOn(turn: Turn, pass: ClearingPass): void {
 /** Only for those that were there when it was ordered: the rows of a later one may not have been in the store. */
 function clearPage(turn: Turn, pass: ClearingPass, readers: readonly Progress[]): void {
   const scan = readers[0]!.scans[0]!
+  read(turn, readPage(scan, turn.state.options.limits.snapshotPageRowsMax), (later, { rows, more }) => {
+    const wanted = readers.filter(({ clearing }) => clearing.goesOn())
+    const end = more ? successor(rows.at(-1)!.key) : scan.lt
+    for (const reader of wanted) reader.scans = reader.scans.flatMap(unseen => without(unseen, scan.gte, end))
+    deleteRows(
+      later,
+      wanted.map(({ clearing }) => clearing),
+      rows,
+    )
+    goOn(later, pass)
+  })
+}
+
+function deleteRows(turn: Turn, clearings: readonly Clearing[], rows: readonly StoreRow[]): void {
+  for (const { key } of rows)
+    if (inAnySnapshot(clearings, key)) overlayPut(turn.state.overlay, { key, value: null })
+  for (const clearing of clearings) clearing.cleared(turn)
+}
+
+function read<Value>(turn: Turn, step: Work<Value>['step'], done: Work<Value>['done']): void {
+  // No group can end it for the others: each says itself whether it goes on.
   runTask(turn, {
     group: META_GROUP,
-    // No group can end it for the others: each says itself whether it goes on.
     groups: [],
     view: null,
-    step: readPage(scan, turn.state.options.limits.pageRowsMax),
-    done: (later, { rows, more }) => {
-      const wanted = readers.filter(({ clearing }) => clearing.goesOn())
-      const shards = wanted.map(({ clearing }) => clearing)
-      for (const { key } of rows)
-        if (inAnySnapshot(shards, key)) overlayPut(later.state.overlay, { key, value: null })
-      const end = more ? successor(rows.at(-1)!.key) : scan.lt
-      for (const reader of wanted) {
-        reader.scans = reader.scans.flatMap(unseen => without(unseen, scan.gte, end))
-        reader.clearing.cleared(later)
-      }
-      goOn(later, pass)
-    },
+    step,
+    done,
     failed: () => undefined,
     holdsLayers: true,
   })

@@ -107,7 +107,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       snapshotBytes: own.pick([2_000, 50_000, Infinity]),
       snapshotChunkBytes: Math.max(500, tuning.snapshotChunkBytes),
       watchQueueBytesMax: own.pick([300, 5_000, 1_000_000]),
-      pageRowsMax: tuning.pageRowsMax,
+      snapshotPageRowsMax: tuning.pageRowsMax,
       pageBytesMax: tuning.pageBytesMax,
     },
     longCommand: { rows: tuning.longCommandRows, bytes: 100_000 },

@@ -1,11 +1,11 @@
 import { ClassicLevel } from 'classic-level'
-import type { KeyRange, Millis, StoreAnswer, StoreNeed, StorePage, StoreWrite } from '@kvorum/model'
+import type { KeyRange, Millis, StoreAnswer, StoreNeed, StoreWrite } from '@kvorum/model'
 import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
 import { cutBack, type CutBatches } from './cutBack.js'
 import { LevelLogs } from './levelLogs.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
-import { readPage, type Database, type Snapshot } from './page.js'
+import { readPages, type Database, type Snapshot } from './page.js'
 import { TableGuard } from './tableGuard.js'
 import { cutTornManifest } from './tornManifest.js'
 
@@ -250,8 +250,7 @@ export class LevelEngine implements StateEngine {
     try {
       this.#guard.prepare()
       const values = need.gets.length === 0 ? [] : await this.#db.getMany([...need.gets], { snapshot })
-      const pages: StorePage[] = []
-      for (const scan of need.scans) pages.push(await readPage(this.#db, scan, snapshot))
+      const pages = await readPages(this.#db, need.scans, snapshot)
       await this.#guard.verify(need, pages)
       return { values: values.map(value => value ?? null), pages }
     } catch (error) {

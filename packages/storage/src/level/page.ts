@@ -7,11 +7,29 @@ export type Database = ClassicLevel<Uint8Array, Uint8Array>
 export type Snapshot = ReturnType<Database['snapshot']>
 
 /** Rows read from LevelDB at a time, and the bytes it may gather for them. */
-const READ_ROWS_MAX = 256
+const READ_ROWS_MAX = 1_024
 const READ_BYTES_MAX = 256 * 1024
 
+/** Scans that are open at a time. One after the other, each would wait for the event loop several times. */
+const SCANS_AT_ONCE = 32
+
+/** Ends only when none of its scans is open any more, also where one has failed. */
+export async function readPages(
+  db: Database,
+  scans: readonly StoreScan[],
+  snapshot: Snapshot,
+): Promise<StorePage[]> {
+  const pages: StorePage[] = []
+  for (let at = 0; at < scans.length; at += SCANS_AT_ONCE) {
+    const reads = scans.slice(at, at + SCANS_AT_ONCE).map(scan => readPage(db, scan, snapshot))
+    if (reads.length > 1) await Promise.allSettled(reads)
+    for (const read of reads) pages.push(await read)
+  }
+  return pages
+}
+
 /** Rejects if LevelDB has stepped over damage on its way. */
-export async function readPage(db: Database, scan: StoreScan, snapshot: Snapshot): Promise<StorePage> {
+async function readPage(db: Database, scan: StoreScan, snapshot: Snapshot): Promise<StorePage> {
   assert(scan.rowsMax > 0, () => 'a page must have room for at least one row')
   const { gte, lt, reverse, values } = scan
   const stop = new AbortController()

@@ -1,0 +1,126 @@
+import {
+  type Checksum,
+  fromKeyString,
+  type Revision,
+  type StoreRow,
+  type StoreScan,
+  toKeyString,
+} from '@kvorum/model'
+import { CorruptRecordError } from '../rows/corrupt.js'
+import { decodeCurrent } from '../rows/record.js'
+import {
+  historyKey,
+  historyStart,
+  parseHistoryKey,
+  readDescending,
+  type RowRange,
+  tableRows,
+  TABLES,
+  unescapeKey,
+} from '../rows/rowKeys.js'
+import type { Step } from '../rows/step.js'
+
+/**
+ * Finds the history rows of one shard among those of all. A history row is written together with its version, and is removed no later
+ * than that. So the versions tell the revision and the key of every row. They do not tell its position in the transaction: the first
+ * few are tried, and where the row has none of them, the revision is scanned.
+ */
+
+/** The keys that were changed at each revision; null: too many or too long to be tried one by one. */
+export type Changes = Map<Revision, string[] | null>
+
+/** The revisions from `first` to `last`, both inclusive. */
+export interface Stretch {
+  readonly first: Revision
+  last: Revision
+}
+
+/** What it takes to read something from LevelDB, in rows of a long scan. */
+export const COST = { get: 2, scan: 32 } as const
+
+const POSITIONS_TRIED = 4
+
+/** They bound the memory of a search. */
+const REVISIONS_MAX = 256 * 1024
+const KEY_BYTES_MAX = 256
+
+/** Adds the versions among these rows. False: there are too many, or a row is damaged. */
+export function addVersions(changes: Changes, checksum: Checksum, rows: readonly StoreRow[]): boolean {
+  for (const row of rows) {
+    if (row.key[0] !== TABLES.current && row.key[0] !== TABLES.past) continue
+    const version = versionOf(checksum, row)
+    if (version === null) return false
+    const { revision, key } = version
+    const keys = changes.get(revision)
+    if (keys === null) continue
+    if (key.length > KEY_BYTES_MAX || keys?.length === POSITIONS_TRIED) changes.set(revision, null)
+    else changes.set(revision, [...(keys ?? []), toKeyString(key)])
+  }
+  return changes.size <= REVISIONS_MAX
+}
+
+function versionOf(checksum: Checksum, row: StoreRow): { revision: Revision; key: Uint8Array } | null {
+  const user = unescapeKey(row.key, 1)
+  if (user === null) return null
+  const { key, end } = user
+  if (row.key[0] === TABLES.past)
+    return row.key.length === end + 8 ? { revision: readDescending(row.key, end), key } : null
+  try {
+    return { revision: decodeCurrent(checksum, row.key, key, row.value).mod, key }
+  } catch (error) {
+    if (error instanceof CorruptRecordError) return null
+    throw error
+  }
+}
+
+/** From the oldest revision that any shard has in the history to the newest; all of them where a row is damaged. */
+export function* wholeStretch(): Step<Stretch> {
+  const page = { ...tableRows(TABLES.history), values: false, rowsMax: 1, bytesMax: 1 }
+  const scans = [false, true].map((reverse): StoreScan => ({ ...page, reverse }))
+  const { pages } = yield { gets: [], scans }
+  const [oldest, newest] = pages.map(({ rows }) => rows[0]?.key)
+  if (oldest === undefined || newest === undefined) return { first: 1, last: 0 }
+  return {
+    first: parseHistoryKey(oldest)?.revision ?? 0,
+    last: parseHistoryKey(newest)?.revision ?? Number.MAX_SAFE_INTEGER - 1,
+  }
+}
+
+/** The history rows of these revisions, and the revisions of which some were not found. */
+export function* tryPositions(
+  changes: Changes,
+  revisions: readonly Revision[],
+): Step<{ rows: StoreRow[]; missed: Revision[] }> {
+  const rows: StoreRow[] = []
+  let wanted = revisions.flatMap(revision =>
+    (changes.get(revision) ?? []).map(key => ({ revision, key: fromKeyString(key) })),
+  )
+  for (let position = 0; position < POSITIONS_TRIED && wanted.length > 0; position++) {
+    const gets = wanted.map(({ revision, key }) => historyKey(revision, position, key))
+    const { values } = yield { gets, scans: [] }
+    for (const [at, value] of values.entries()) if (value !== null) rows.push({ key: gets[at]!, value })
+    wanted = wanted.filter((_, at) => values[at] === null)
+  }
+  const untried = revisions.filter(revision => changes.get(revision) === null)
+  return { rows, missed: [...untried, ...wanted.map(({ revision }) => revision)] }
+}
+
+export const inOrder = (revisions: Iterable<Revision>): Revision[] => [...Float64Array.from(revisions).sort()]
+
+/** In order. Revisions that are at most `gap` apart are in one stretch. */
+export function stretchesOf(revisions: readonly Revision[], gap: number): Stretch[] {
+  const stretches: Stretch[] = []
+  for (const revision of inOrder(revisions)) {
+    const open = stretches.at(-1)
+    if (open !== undefined && revision - open.last <= gap) open.last = revision
+    else stretches.push({ first: revision, last: revision })
+  }
+  return stretches
+}
+
+export const lengthOf = ({ first, last }: Stretch): number => last - first + 1
+
+export const rowsOfStretch = ({ first, last }: Stretch): RowRange => ({
+  gte: historyStart(first),
+  lt: historyStart(last + 1),
+})
