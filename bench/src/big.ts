@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util'
+import { longHistory } from './big/history.js'
 import { manyKeys } from './big/keys.js'
 import { manyLeases } from './big/leases.js'
 import { manyWatchers } from './big/watchers.js'
@@ -6,13 +7,14 @@ import { Clusters } from './clusters.js'
 import { machineLine } from './machine.js'
 import { positive } from './options.js'
 
-/** Many keys, watchers and leases, each beside a small number of them in the same run. */
+/** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers or leases
+  --only NAME        keys, watchers, leases or history
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
-  --leases N         that end within a second, compared with a tenth of them (100000)`
+  --leases N         that end within a second, compared with a tenth of them (100000)
+  --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)`
 
 const { values } = parseArgs({
   options: {
@@ -20,6 +22,7 @@ const { values } = parseArgs({
     keys: { type: 'string', default: '10000000' },
     watchers: { type: 'string', default: '10000' },
     leases: { type: 'string', default: '100000' },
+    history: { type: 'string', default: '500000' },
     'distinct-values': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
@@ -27,16 +30,19 @@ const { values } = parseArgs({
 const TRIALS = {
   watchers: manyWatchers,
   leases: manyLeases,
+  history: longHistory,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
 }
 
-const names = (['watchers', 'leases', 'keys'] as const).filter(name => name === (values.only ?? name))
+const names = (['watchers', 'leases', 'history', 'keys'] as const).filter(
+  name => name === (values.only ?? name),
+)
 if (values.help || names.length === 0) {
   console.log(USAGE)
   process.exitCode = values.help ? 0 : 2
 } else {
   const clusters = new Clusters()
-  console.log(`${machineLine()}. Three members, one shard.`)
+  console.log(`${machineLine()}. Three members.`)
   for (const name of names) {
     console.log(`\n${await TRIALS[name](clusters, positive(name, values[name]))}`)
     await clusters.closeAll()

@@ -8,6 +8,8 @@ export const METRIC = {
   eventLoopDelay: 'kvorum_event_loop_delay_seconds',
   /** Raft groups that the node leads, the meta group among them. */
   groupsLed: 'kvorum_groups_led',
+  /** Since the process started. */
+  snapshotsInstalled: 'kvorum_snapshots_installed_total',
 } as const
 
 /** The greatest value of a metric over its label sets that contain `label`; NaN where there is none. */
