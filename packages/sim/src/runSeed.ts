@@ -9,6 +9,7 @@ import { demandExpiries } from './demands/expiries.js'
 import { compareStates, crashAll, demand, demandHashes, demandProgress } from './demands/phases.js'
 import { replay } from './demands/replay.js'
 import { Service } from './demands/service.js'
+import { compareHistories } from './demands/histories.js'
 import { soundNodes } from './demands/soundReplicas.js'
 import { demandNobodyNamed, tamper } from './demands/tampering.js'
 import { SECOND, type Micros } from './determinism/schedule.js'
@@ -125,6 +126,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   compareStates(cluster)
   crashAll(cluster)
   compareStates(cluster)
+  compareHistories(cluster)
   if (cluster.plan.swarm.cluster.replicas === 0) demandHashes(cluster)
   replay(cluster)
   demandNobodyNamed(cluster)

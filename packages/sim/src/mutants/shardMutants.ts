@@ -255,5 +255,25 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     seeds: [2],
     breaks: 'I60',
   },
+  {
+    id: 'M79',
+    title:
+      'a snapshot lacks the history rows that were not found at the first positions of their transaction',
+    file: 'machine/dist/replica/shardWalk.js',
+    text: 'search.missed.push(...missed);',
+    replacement: '',
+    profile: 'shards',
+    seeds: [5],
+    breaks: 'I62',
+  },
+  {
+    id: 'M80',
+    title: 'a shard looks for its history rows by its current versions only',
+    file: 'machine/dist/replica/ownHistory.js',
+    text: ' && row.key[0] !== TABLES.past)',
+    replacement: ')',
+    profile: 'shards',
+    seeds: [1],
+  },
   ...MERGE_MUTANTS,
 ]
