@@ -7,6 +7,7 @@ import {
   hashKv,
   leaseKeys,
   loadOldVersions,
+  measureShard,
   nextChanges,
   nextOldVersions,
   type NumberedChange,
@@ -209,4 +210,29 @@ t.test('a backup that contradicts itself is refused', async t => {
   t.match(refused(put(3, 2)), /does not follow the one before/)
   t.match(refused({ ...put(2, 1), revision: 4 }), /holds a key of revision 2/)
   t.match(refused({ ...put(2, 1), kind: 'delete' }), /not there/)
+})
+
+t.test('a key that etcd has deleted and put again in one revision outlives a compaction', async t => {
+  const key = Buffer.from('k')
+  const put = (revision: number, sub: number, create: number, version: number): NumberedChange => ({
+    revision,
+    sub,
+    kind: 'put',
+    kv: { key, create, mod: revision, version, value: Buffer.from(`${revision}`), lease: NO_LEASE },
+  })
+  const deletion: NumberedChange = { ...put(3, 0, 0, 0), kind: 'delete' }
+  for (const pageRows of [1, 10]) {
+    const source = createShard()
+    Object.assign(source.machine, { revision: 6, applied: 1, appliedTerm: 1 })
+    const shard = restored(source, [put(2, 0, 2, 1), deletion, put(3, 1, 3, 1), put(6, 0, 3, 2)], pageRows)
+    shard.log = [EMPTY]
+    execute(shard, { kind: 'compact', revision: 5 })
+    purge(shard)
+    flush(shard)
+    t.strictSame(
+      backup(shard).map(({ kv }) => kv.mod),
+      [3, 6],
+    )
+    t.equal(shard.machine.logicalBytes - shard.machine.purge.freed, read(shard, measureShard).bytes)
+  }
 })

@@ -15,7 +15,14 @@ import {
 import { createReader } from '../reads/reader.js'
 import type { NumberedChange } from '../reads/versions.js'
 import { type Overlay, overlayPut, overlaySnapshot } from '../rows/overlay.js'
-import { decodeCurrent, encodeCurrent, encodeHistory, encodePast, encodeTombstone } from '../rows/record.js'
+import {
+  decodeCurrent,
+  encodeCurrent,
+  encodeHistory,
+  encodePast,
+  encodeTombstone,
+  type HistoryRecord,
+} from '../rows/record.js'
 import { attachmentKey, currentKey, historyKey, historyStart, pastKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import { getRows } from '../rows/view.js'
@@ -37,11 +44,21 @@ export interface Restore {
   /** Of the last change. */
   revision: Revision
   sub: number
+  /** The keys that this revision has deleted, if it is in the history. */
+  readonly deleted: Map<string, Deletion>
   /** As for an entry's digest. */
   sum: number
   /** How many keys each lease has that the backup does not know; null: such keys stay without one. */
   readonly lost: Map<LeaseId, number> | null
   readonly lostLeaseTtl: number
+}
+
+/** What a change has replaced. */
+type Replaced = Omit<HistoryRecord, 'kind'>
+
+interface Deletion {
+  readonly sub: number
+  readonly replaced: Replaced
 }
 
 export interface RestoreOptions extends MachineOptions {
@@ -64,7 +81,16 @@ export function beginRestore(overlay: Overlay, options: RestoreOptions): Restore
   machine.compactRevision = options.compactRevision
   const { lostLeaseTtl = 0 } = options
   const lost = lostLeaseTtl > 0 ? new Map<LeaseId, number>() : null
-  const restore: Restore = { machine, overlay, revision: 0, sub: -1, sum: 0, lost, lostLeaseTtl }
+  const restore: Restore = {
+    machine,
+    overlay,
+    revision: 0,
+    sub: -1,
+    deleted: new Map(),
+    sum: 0,
+    lost,
+    lostLeaseTtl,
+  }
   if (options.authFence !== undefined) {
     machine.authFence = options.authFence
     const { write, crc } = authFenceRow(machine, options.authFence)
@@ -105,6 +131,7 @@ export function* restoreChanges(
     }
     const problem = problemOf(restore, change, old)
     if (problem !== null) return { ok: false, reason: problem }
+    if (change.revision !== restore.revision) restore.deleted.clear()
     restore.revision = change.revision
     restore.sub = change.sub
     latest.set(name, change.kind === 'put' ? restorePut(restore, change, old) : null)
@@ -149,8 +176,22 @@ function restorePut(restore: Restore, change: NumberedChange, old: KeyValue | nu
   if (machine.leases.has(kv.lease) || countLost(restore, kv.lease, 1)) {
     put(restore, { key: attachmentKey(kv.lease, kv.key), value: EMPTY })
   }
-  remember(restore, change, old)
+  remember(restore, change, takeBackDeletion(restore, change) ?? replacedBy(restore, revision, old))
   return kv
+}
+
+/**
+ * etcd lets some transactions delete a key and put it again. Here a key has one change in a revision, so the put takes the place of
+ * both. The deletion's tombstone would be in the same row as the put's version, and its compaction would remove that.
+ */
+function takeBackDeletion(restore: Restore, { revision, kv }: NumberedChange): Replaced | null {
+  const { machine, deleted } = restore
+  const deletion = deleted.get(toKeyString(kv.key))
+  if (deletion === undefined) return null
+  put(restore, { key: pastKey(kv.key, revision), value: null })
+  put(restore, { key: historyKey(revision, deletion.sub, kv.key), value: null })
+  if (revision > machine.compactRevision) machine.logicalBytes -= versionCharge(kv.key.length, 0)
+  return deletion.replaced
 }
 
 function restoreDelete(restore: Restore, change: NumberedChange, old: KeyValue | null): void {
@@ -167,7 +208,9 @@ function restoreDelete(restore: Restore, change: NumberedChange, old: KeyValue |
   put(restore, { key, value }, crc)
   // One at the compact revision has been given back with it, as after any other compaction.
   if (revision > machine.compactRevision) machine.logicalBytes += versionCharge(kv.key.length, 0)
-  remember(restore, change, old)
+  const replaced = replacedBy(restore, revision, old)
+  restore.deleted.set(toKeyString(kv.key), { sub: change.sub, replaced })
+  remember(restore, change, replaced)
 }
 
 /** What was replaced at or below the compact revision cannot be read any more. */
@@ -188,14 +231,17 @@ function retire(restore: Restore, revision: Revision, old: KeyValue | null): voi
 }
 
 /** As after a compaction: a watch may begin at the compact revision, and not before. */
-function remember(restore: Restore, { revision, sub, kind, kv }: NumberedChange, old: KeyValue | null): void {
+function remember(restore: Restore, { revision, sub, kind, kv }: NumberedChange, replaced: Replaced): void {
   const { checksum, compactRevision } = restore.machine
   if (revision < compactRevision) return
   const key = historyKey(revision, sub, kv.key)
-  const kept = revision === compactRevision ? null : old
-  const record = { kind, prev: kept?.mod ?? 0, prevBytes: kept === null ? 0 : chargeOf(kept) }
-  put(restore, { key, value: encodeHistory(checksum, key, record) })
+  put(restore, { key, value: encodeHistory(checksum, key, { kind, ...replaced }) })
 }
+
+const replacedBy = ({ machine }: Restore, revision: Revision, old: KeyValue | null): Replaced =>
+  old === null || revision === machine.compactRevision
+    ? { prev: 0, prevBytes: 0 }
+    : { prev: old.mod, prevBytes: chargeOf(old) }
 
 /** False: the lease is there, or nobody wants to know. */
 function countLost({ machine, lost }: Restore, lease: LeaseId, keys: number): boolean {
