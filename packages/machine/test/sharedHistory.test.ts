@@ -212,3 +212,21 @@ t.test(
     t.equal(ownKeys(quiet, walked(quiet, scans, random, false)), ownKeys(quiet, rows.slice(1)), 'without one')
   },
 )
+
+t.test('a walk finds both changes where a revision has deleted a key and put it again', async t => {
+  const world = new Shards()
+  for (let left = 500; left > 0; left--) world.change(utf8('a'), 'v')
+  const quiet = world.all[3]!
+  const key = utf8('d')
+  // The same revision is written twice, to get the rows that an older release has restored from etcd.
+  world.change(key, 'old')
+  world.change(key, null)
+  quiet.machine.revision = --world.revision
+  world.changeTogether([key], 1)
+  world.change(key, 'new')
+  flush(quiet)
+  const scans = snapshotScans(quiet.machine)
+  const rows = walked(quiet, scans, createRandom(1))
+  t.equal(rows.filter(row => row.key[0] === 'H'.charCodeAt(0)).length, 4)
+  t.equal(ownKeys(quiet, rows), ownKeys(quiet, allOf(quiet, scans)))
+})

@@ -7,7 +7,7 @@ import {
   toKeyString,
 } from '@kvorum/model'
 import { CorruptRecordError } from '../rows/corrupt.js'
-import { decodeCurrent } from '../rows/record.js'
+import { decodeCurrent, decodePast, HISTORY_OF_PUT } from '../rows/record.js'
 import {
   historyKey,
   historyStart,
@@ -18,6 +18,7 @@ import {
   TABLES,
   unescapeKey,
 } from '../rows/rowKeys.js'
+import { SEAL_BYTES } from '../rows/seal.js'
 import type { Step } from '../rows/step.js'
 
 /**
@@ -26,8 +27,15 @@ import type { Step } from '../rows/step.js'
  * few are tried, and where the row has none of them, the revision is scanned.
  */
 
-/** The keys that were changed at each revision; null: too many or too long to be tried one by one. */
-export type Changes = Map<Revision, string[] | null>
+interface Version {
+  readonly revision: Revision
+  readonly key: string
+  /** False also where its value was not read. */
+  readonly isPut: boolean
+}
+
+/** The versions of each revision; null: there are too many, or their keys are too long, to be tried one by one. */
+export type Changes = Map<Revision, Version[] | null>
 
 /** The revisions from `first` to `last`, both inclusive. */
 export interface Stretch {
@@ -51,22 +59,24 @@ export function addVersions(changes: Changes, checksum: Checksum, rows: readonly
     const version = versionOf(checksum, row)
     if (version === null) return false
     const { revision, key } = version
-    const keys = changes.get(revision)
-    if (keys === null) continue
-    if (key.length > KEY_BYTES_MAX || keys?.length === POSITIONS_TRIED) changes.set(revision, null)
-    else changes.set(revision, [...(keys ?? []), toKeyString(key)])
+    const others = changes.get(revision)
+    if (others === null) continue
+    const isTried = key.length <= KEY_BYTES_MAX && others?.length !== POSITIONS_TRIED
+    changes.set(revision, isTried ? [...(others ?? []), version] : null)
   }
   return changes.size <= REVISIONS_MAX
 }
 
-function versionOf(checksum: Checksum, row: StoreRow): { revision: Revision; key: Uint8Array } | null {
-  const user = unescapeKey(row.key, 1)
+function versionOf(checksum: Checksum, { key: rowKey, value }: StoreRow): Version | null {
+  const user = unescapeKey(rowKey, 1)
   if (user === null) return null
-  const { key, end } = user
-  if (row.key[0] === TABLES.past)
-    return row.key.length === end + 8 ? { revision: readDescending(row.key, end), key } : null
+  const key = toKeyString(user.key)
   try {
-    return { revision: decodeCurrent(checksum, row.key, key, row.value).mod, key }
+    if (rowKey[0] === TABLES.current)
+      return { revision: decodeCurrent(checksum, rowKey, user.key, value).mod, key, isPut: true }
+    if (rowKey.length !== user.end + 8) return null
+    const isPut = value.length > 0 && !decodePast(checksum, rowKey, user.key, value).tombstone
+    return { revision: readDescending(rowKey, user.end), key, isPut }
   } catch (error) {
     if (error instanceof CorruptRecordError) return null
     throw error
@@ -92,18 +102,20 @@ export function* tryPositions(
   revisions: readonly Revision[],
 ): Step<{ rows: StoreRow[]; missed: Revision[] }> {
   const rows: StoreRow[] = []
-  let wanted = revisions.flatMap(revision =>
-    (changes.get(revision) ?? []).map(key => ({ revision, key: fromKeyString(key) })),
-  )
+  let wanted = revisions.flatMap(revision => changes.get(revision) ?? [])
   for (let position = 0; position < POSITIONS_TRIED && wanted.length > 0; position++) {
-    const gets = wanted.map(({ revision, key }) => historyKey(revision, position, key))
+    const gets = wanted.map(({ revision, key }) => historyKey(revision, position, fromKeyString(key)))
     const { values } = yield { gets, scans: [] }
     for (const [at, value] of values.entries()) if (value !== null) rows.push({ key: gets[at]!, value })
-    wanted = wanted.filter((_, at) => values[at] === null)
+    wanted = wanted.filter((version, at) => !isRowOf(version, values[at] ?? null))
   }
   const untried = revisions.filter(revision => changes.get(revision) === null)
   return { rows, missed: [...untried, ...wanted.map(({ revision }) => revision)] }
 }
+
+/** In what an older release has restored from etcd, a revision may delete a key and then put it again. */
+const isRowOf = ({ isPut }: Version, row: Uint8Array | null): boolean =>
+  row !== null && (!isPut || row[SEAL_BYTES] === HISTORY_OF_PUT)
 
 export const inOrder = (revisions: Iterable<Revision>): Revision[] => [...Float64Array.from(revisions).sort()]
 
