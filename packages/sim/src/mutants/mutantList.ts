@@ -145,7 +145,7 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     profile: 'members',
-    seeds: [3],
+    seeds: [10],
     breaks: 'I14',
   },
   {
