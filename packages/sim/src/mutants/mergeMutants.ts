@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isFrozen(machine))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [5],
+    seeds: [10],
   },
   {
     id: 'M69',
@@ -35,7 +35,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [5],
+    seeds: [7],
   },
   {
     id: 'M71',
@@ -62,7 +62,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isUseless(state, group))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [2],
+    seeds: [10],
   },
   {
     id: 'M74',

@@ -223,7 +223,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'if (false)',
     profile: 'moves',
     draw: 12,
-    seeds: [3],
+    seeds: [14],
   },
   {
     id: 'M66',
