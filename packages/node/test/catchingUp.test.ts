@@ -1,6 +1,7 @@
 import t from 'tap'
 import { groupId, LIMITS, META_GROUP, pointRange, utf8, type KeyRange } from '@kvorum/model'
 import { encodeMetaCommand } from '@kvorum/placement'
+import { NO_MAINTENANCE } from '#src/state/maintenance.js'
 import type { Parcel } from '#src/state/types.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { get, leader, pairs, put } from './requests.js'
@@ -110,3 +111,26 @@ t.test('a member that still lacks a new shard serves its keys, and can have it s
   cluster.until(() => shardsOf(member).filter(({ machine }) => !machine.installing).length === 3, 30_000)
   t.match(pairs(cluster.ask(member, get(pointRange(utf8('x')), true))), ['x=new@'])
 })
+
+t.test(
+  'a replica that waits for its snapshot has nothing to compare, so its member asks the leader',
+  async t => {
+    const maintenance = { corruptCheck: { ...NO_MAINTENANCE.corruptCheck, atStart: true } }
+    const cluster = new MiniCluster({ oracle: true, limits: SHORT_LOG, maintenance })
+    cluster.until(() => [0, 1].every(group => cluster.leaderOf(group) !== undefined))
+    const member = cluster.nodes.find(node => node !== cluster.leaderOf(0) && node !== cluster.leaderOf(1))!
+    leaveBehind(cluster, member, ['a'])
+    const isHash = (parcel: Parcel): boolean => parcel.kind === 'request' && parcel.request.kind === 'hashKv'
+    cluster.isLost = parcel => isHash(parcel) || (parcel.kind === 'snapshotPull' && parcel.group === FIRST)
+    member.restart()
+    cluster.until(() => member.state.groups.get(FIRST)?.machine.installing === true)
+    t.ok(cluster.ask(cluster.leaderOf(0)!, { kind: 'moveLeader', to: member.id, group: META_GROUP }).ok)
+    // It takes a snapshot from behind the split only when the map has that split, which it must carry out itself.
+    split(cluster, member, 'm')
+    t.match(pairs(cluster.ask(member, get(pointRange(utf8('a'))))), ['a=39@'])
+    t.equal(member.state.groups.get(FIRST)!.checking.trusted, false)
+    cluster.isLost = () => false
+    cluster.until(() => shardsOf(member).filter(({ checking }) => checking.trusted).length === 2, 30_000)
+    t.match(pairs(cluster.ask(member, get(pointRange(utf8('a')), true))), ['a=39@'])
+  },
+)

@@ -157,7 +157,9 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     seed: 32,
     profile: 'shards',
     draw: 6,
-    found: 'a member was compared with one that had not applied a split yet, and ended itself',
+    found:
+      'a member was compared with one that had not applied a split yet, and ended itself; ' +
+      'a split waited for the data check of a replica whose snapshot waited for that split',
   },
   {
     seed: 61,

@@ -296,11 +296,9 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   if (!hasKeysOf(group, request)) {
     if (awaitsMerge(turn.state, group)) awaitLeader(turn, group, call)
     else callMoved(turn, group, call)
-  } else if (isUnchecked(group) && request.kind !== 'hashKv' && isAsked(call)) {
-    if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
-    else awaitLeader(turn, group, call)
   } else if (request.kind === 'hashKv') hashForCall(turn, group, call, request.revision)
   else if (isFilling(group) && isAsked(call)) askFilled(turn, group, call)
+  else if (isUnchecked(group) && isAsked(call)) awaitCheck(turn, group, call)
   else if (request.kind === 'leaseList') readLocally(turn, group, call)
   else if (request.kind === 'read' && request.at !== undefined) readAt(turn, group, call, request.at.index)
   else if (isSerializable(request) && hasReadNewer(group)) askFilled(turn, group, call)
@@ -338,7 +336,15 @@ const mayBeLentSoon = ({ state, now }: Turn): boolean =>
 
 const isSerializable = (request: ClientRequest): boolean => request.kind === 'read' && request.serializable
 
-/** A replica that waits for its state, as long as a large snapshot may take. Others can answer. */
+function awaitCheck(turn: Turn, group: Group, call: Call): void {
+  if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
+  else awaitLeader(turn, group, call)
+}
+
+/**
+ * A replica that waits for its state, as long as a large snapshot may take. Others can answer, also before this one has passed
+ * the data check: its snapshot may be waiting for a split that this node has to ask for.
+ */
 const isFilling = ({ id, machine }: Group): boolean => id !== META_GROUP && machine.installing
 
 function askFilled(turn: Turn, group: Group, call: Call): void {

@@ -275,5 +275,15 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'shards',
     seeds: [1],
   },
+  {
+    id: 'M81',
+    title: 'requests wait for the data check of a replica that has no data yet',
+    file: 'node/dist/requests/dispatch.js',
+    text: 'isFilling(group) && isAsked(call)',
+    replacement: 'isFilling(group) && !isUnchecked(group) && isAsked(call)',
+    profile: 'shards',
+    draw: 6,
+    seeds: [32],
+  },
   ...MERGE_MUTANTS,
 ]
