@@ -1,6 +1,5 @@
-import { type Checksum, MalformedError } from '@kvorum/model'
+import { type Checksum, checksumOf, MalformedError } from '@kvorum/model'
 import { CorruptRecordError } from './corrupt.js'
-import { checksumOf } from './rowBytes.js'
 
 /**
  * Every row value starts with a CRC-32 over the row's key and everything behind the CRC, then a format. The key

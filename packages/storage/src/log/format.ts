@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { clusterId, incarnation, kindTable, nodeId } from '@kvorum/model'
+import { checksumOf, clusterId, incarnation, kindTable, nodeId } from '@kvorum/model'
 import type { ClusterId, Incarnation, NodeId } from '@kvorum/model'
 
 /**
@@ -148,6 +148,10 @@ export function segmentSalt(identity: LogIdentity, segment: number): number {
   putIdentity(bytes, identity, segment)
   return crc32(bytes)
 }
+
+/** Of the bytes from `start` up to `end`, continued from `seed`. */
+export const crcOf = (bytes: Buffer, start: number, end: number, seed: number): number =>
+  checksumOf(crc32, bytes, start, end, seed)
 
 /** A non-negative safe integer in eight bytes. */
 export function putU64(bytes: Buffer, offset: number, value: number): void {

@@ -1,5 +1,5 @@
 import { groupId, incarnation, nodeId } from '@kvorum/model'
-import type { BootIdentity, Entry, EntryKind, ReplicaId, Term } from '@kvorum/model'
+import type { BootIdentity, Entry, EntryKind, Index, Millis, ReplicaId, Term } from '@kvorum/model'
 import { asBuffer, getU64, RECORD_KINDS } from './format.js'
 import { ENTRY_HEADER_BYTES, ENTRY_KINDS, RUN_HEADER_BYTES } from './items.js'
 import type { Place } from './rows.js'
@@ -8,8 +8,8 @@ import type { LogEffect } from './state.js'
 /** What a record says, read back. Null for bytes that no writer of this format produces. */
 export interface DecodedRecord {
   readonly effect: LogEffect
-  /** With 'entries' and 'moved'. Data are views. */
-  readonly entries: readonly Entry[]
+  /** Those among the entries of 'entries' and 'moved' that are configurations. Data are views. */
+  readonly configs: readonly Entry[]
 }
 
 const KIND_OF_ENTRY = new Map<number, EntryKind>(
@@ -25,16 +25,16 @@ export function decodePayload(
   place: Place,
 ): DecodedRecord | null {
   if (kind === RECORD_KINDS.entries || kind === RECORD_KINDS.moved) {
-    const run = decodeRun(payload)
+    const run = decodeRun(payload, 'config')
     if (run === null) return null
-    const { term, entries } = run
-    const last = entries.at(-1)!
-    const row = { ...place, first: entries[0]!.index, last: last.index, term }
+    const { first, last, term, time } = run
+    const { segment, offset, length, chain } = place
+    const row = { first, last, term, segment, offset, length, chain }
     const name = kind === RECORD_KINDS.entries ? 'entries' : 'moved'
-    return { effect: { kind: name, group: groupId(rawGroup), row, time: last.time }, entries }
+    return { effect: { kind: name, group: groupId(rawGroup), row, time }, configs: run.entries }
   }
   const effect = decodeSmall(kind, rawGroup, payload, place.segment)
-  return effect === null ? null : { effect, entries: NO_ENTRIES }
+  return effect === null ? null : { effect, configs: NO_ENTRIES }
 }
 
 function decodeSmall(kind: number, rawGroup: number, payload: Buffer, segment: number): LogEffect | null {
@@ -78,8 +78,18 @@ const decodeBoot = (payload: Buffer, offset: number): BootIdentity => ({
   nonce: payload.readBigUInt64BE(offset + 16),
 })
 
-/** A run of entries of one term; never empty. */
-export function decodeRun(payload: Uint8Array): { term: Term; entries: Entry[] } | null {
+/** Entries of one term, at least one. */
+export interface Run {
+  readonly first: Index
+  readonly last: Index
+  readonly term: Term
+  /** Of the last one. */
+  readonly time: Millis
+  /** Those that were wanted. */
+  readonly entries: readonly Entry[]
+}
+
+export function decodeRun(payload: Uint8Array, wanted: EntryKind | 'all'): Run | null {
   const bytes = asBuffer(payload)
   if (bytes.length < RUN_HEADER_BYTES) return null
   const first = getU64(bytes, 0)
@@ -89,14 +99,16 @@ export function decodeRun(payload: Uint8Array): { term: Term; entries: Entry[] }
   if (count * ENTRY_HEADER_BYTES > bytes.length - RUN_HEADER_BYTES) return null
   const entries: Entry[] = []
   let at = RUN_HEADER_BYTES
+  let time = 0
   for (let i = 0; i < count; i++) {
     if (at + ENTRY_HEADER_BYTES > bytes.length) return null
     const kind = KIND_OF_ENTRY.get(bytes[at]!)
-    const time = bytes.readUIntBE(at + 1, 6)
+    time = bytes.readUIntBE(at + 1, 6)
     const end = at + ENTRY_HEADER_BYTES + bytes.readUInt32BE(at + 7)
     if (kind === undefined || end > bytes.length) return null
-    entries.push({ index: first + i, term, kind, time, data: bytes.subarray(at + ENTRY_HEADER_BYTES, end) })
+    if (wanted === 'all' || kind === wanted)
+      entries.push({ index: first + i, term, kind, time, data: bytes.subarray(at + ENTRY_HEADER_BYTES, end) })
     at = end
   }
-  return at === bytes.length ? { term, entries } : null
+  return at === bytes.length ? { first, last: first + count - 1, term, time, entries } : null
 }

@@ -1,7 +1,13 @@
-import { crc32 } from 'node:zlib'
 import { ENTRY_OVERHEAD_BYTES, entryBytes } from '@kvorum/model'
 import type { Entry, GroupId, Index } from '@kvorum/model'
-import { asBuffer, RECORD_HEADER_BYTES, RECORD_OVERHEAD_BYTES, segmentName, segmentSalt } from './format.js'
+import {
+  asBuffer,
+  crcOf,
+  RECORD_HEADER_BYTES,
+  RECORD_OVERHEAD_BYTES,
+  segmentName,
+  segmentSalt,
+} from './format.js'
 import { readPayload } from './encryptedEntries.js'
 import { ENTRY_HEADER_BYTES, RUN_HEADER_BYTES } from './items.js'
 import { decodeRun } from './payload.js'
@@ -95,7 +101,8 @@ export function decodeEntries(
   for (const [at, read] of located.reads.entries()) {
     const buffer = buffers[at]
     for (const row of read.rows) {
-      const run = buffer === undefined ? null : readRow(log, located.group, read, row, asBuffer(buffer))
+      const run =
+        buffer === undefined ? null : readRow(log, located.group, row, asBuffer(buffer), read.offset)
       if (run === null) return { ok: false, damage: `${read.file} is damaged at ${row.offset}` }
       for (const entry of run) {
         if (entry.index < located.from) continue
@@ -109,27 +116,25 @@ export function decodeEntries(
   return { ok: true, entries }
 }
 
-/** The row's entries, or null where the bytes fail their checks. */
-function readRow(
+/** The row's entries, or null where the bytes fail their checks. `buffer` begins at `offset` of the row's segment. */
+export function readRow(
   log: LogState,
   group: GroupId,
-  read: LogRead,
   row: Row,
   buffer: Buffer,
+  offset: number,
 ): readonly Entry[] | null {
-  const start = row.offset - read.offset
+  const start = row.offset - offset
   const end = start + row.length
   if (buffer.length < end) return null
   const header = decodeRecordHeader(buffer, start, segmentSalt(log.identity, row.segment))
   if (header === null || header.group !== group) return null
   if (header.length + RECORD_OVERHEAD_BYTES !== row.length) return null
   const trailer = end - 4
-  if (crc32(buffer.subarray(start, trailer), row.chain) !== buffer.readUInt32BE(trailer)) return null
+  if (crcOf(buffer, start, trailer, row.chain) !== buffer.readUInt32BE(trailer)) return null
   const payload = buffer.subarray(start + RECORD_HEADER_BYTES, trailer)
   const plain = readPayload(header.kind, group, payload, log.options.cipher)
-  const run = plain === null ? null : decodeRun(plain)
-  const first = run?.entries[0]
-  if (run === null || first === undefined || run.term !== row.term) return null
-  if (first.index > row.first || run.entries.at(-1)!.index < row.last) return null
+  const run = plain === null ? null : decodeRun(plain, 'all')
+  if (run === null || run.term !== row.term || run.first > row.first || run.last < row.last) return null
   return run.entries.filter(({ index }) => index >= row.first && index <= row.last)
 }

@@ -1,5 +1,11 @@
-import { crc32 } from 'node:zlib'
-import { asBuffer, getU64, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES, RECORD_OVERHEAD_BYTES } from './format.js'
+import {
+  asBuffer,
+  crcOf,
+  getU64,
+  PAYLOAD_BYTES_MAX,
+  RECORD_HEADER_BYTES,
+  RECORD_OVERHEAD_BYTES,
+} from './format.js'
 import { RECORD_KINDS } from './format.js'
 
 /** A record header whose own checksum is right; only then is its length believed. */
@@ -18,7 +24,7 @@ export function decodeRecordHeader(bytes: Buffer, at: number, salt: number): Rec
   if (kind === 0 || bytes[at + 13] !== 0 || bytes[at + 14] !== 0 || bytes[at + 15] !== 0) return null
   const length = bytes.readUInt32BE(at + 24)
   if (length > PAYLOAD_BYTES_MAX) return null
-  const checksum = crc32(bytes.subarray(at + 4, at + RECORD_HEADER_BYTES), salt)
+  const checksum = crcOf(bytes, at + 4, at + RECORD_HEADER_BYTES, salt)
   if (checksum !== bytes.readUInt32BE(at)) return null
   const record = getU64(bytes, at + 4)
   const group = getU64(bytes, at + 16)
@@ -41,7 +47,7 @@ export function decodeWatermark(payload: Uint8Array, kind: number, salt: number)
   const begin = kind === RECORD_KINDS.begin
   if (bytes.length !== (begin ? 28 : 16)) return null
   const end = bytes.length - 4
-  if (crc32(bytes.subarray(0, end), salt) !== bytes.readUInt32BE(end)) return null
+  if (crcOf(bytes, 0, end, salt) !== bytes.readUInt32BE(end)) return null
   return {
     segment: getU64(bytes, 0),
     offset: bytes.readUInt32BE(8),

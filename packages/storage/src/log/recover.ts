@@ -1,4 +1,4 @@
-import { groupId, LEVEL } from '@kvorum/model'
+import { LEVEL } from '@kvorum/model'
 import type { BootIdentity, Entry, GroupId, HardState, Index, Level, LogBase, Millis } from '@kvorum/model'
 import type { DiskFile, DiskOp } from '../disk.js'
 import { identityOf, onlyUnused, readDirectory, RefusedError } from './directory.js'
@@ -6,12 +6,15 @@ import type { Directory, Expected, Segment, Steps } from './directory.js'
 import { asBuffer, SEGMENT_HEADER_BYTES, segmentName, segmentSalt } from './format.js'
 import type { LogIdentity } from './format.js'
 import { missingIn, soundRunsOf, termRunsOf } from './groupLog.js'
-import type { TermRun } from './groupLog.js'
+import type { GroupLog, TermRun } from './groupLog.js'
 import type { PeerRecord } from './items.js'
+import { newestEntries } from './newestEntries.js'
+import type { ReadSegments } from './newestEntries.js'
 import { finding, RECOVERY_TABLE } from './recoveryTable.js'
 import type { Finding } from './recoveryTable.js'
-import { detachTails, loseRecords } from './replay.js'
-import type { Replay } from './replay.js'
+import { loseRecords } from './replay.js'
+import type { LoggedConfig, Replay } from './replay.js'
+import { meanEntryBytes } from './rows.js'
 import { firstRecordOf, scanSegment, UnknownRecordError } from './scan.js'
 import type { ScanEnd, SegmentBytes } from './scan.js'
 import { createLog, levelIn } from './state.js'
@@ -25,9 +28,11 @@ export interface RecoveredGroup {
   readonly termRuns: readonly TermRun[]
   readonly lastIndex: Index
   /** Encoded configurations in the log, ascending. */
-  readonly configs: readonly { readonly index: Index; readonly data: Uint8Array }[]
+  readonly configs: readonly LoggedConfig[]
   /** The newest entries, without gaps up to `lastIndex`; may be empty. */
   readonly entries: readonly Entry[]
+  /** What an entry of this log takes on disk. */
+  readonly meanEntryBytes: number
   readonly lastTime: Millis
   /** Why the group neither votes nor answers until its replica is removed; null when all is well. */
   readonly corrupt: string | null
@@ -69,6 +74,10 @@ export interface RecoverOptions extends Partial<LogOptions> {
 }
 
 const CACHE_BYTES_MAX = 1024 * 1024
+/** Many groups share so many times that. */
+const FULL_CACHES_MAX = 8
+/** The newest entries are taken from the last segments. The very last one may have only just begun. */
+const CACHED_SEGMENTS = 2
 
 /** Recovery over a disk that answers at once. */
 export function recover(
@@ -86,7 +95,7 @@ export function recover(
   return step.value
 }
 
-/** The same over one that takes its time. One segment at a time is in memory. */
+/** The same over one that takes its time. Only a few segments are in memory at a time. */
 export async function recoverAsync(
   files: readonly DiskFile[],
   read: (file: string, offset: number, length: number) => Promise<Uint8Array>,
@@ -133,9 +142,10 @@ function* replayAll(directory: Directory, identity: LogIdentity, options: Recove
   const removals: DiskOp[] = []
   let { segments } = directory
   for (;;) {
-    const replay = createReplay(createLog(identity, logOptions), cacheBytesMax)
+    const replay = createReplay(createLog(identity, logOptions))
     replay.log.reserve = directory.reserve
-    const end = yield* replaySegments(replay, segments)
+    const read: ReadSegments = new Map()
+    const end = yield* replaySegments(replay, segments, read)
     if (levelIn(replay.log) > knows) throw laterLevel(levelIn(replay.log), knows)
     const below = replay.log.purgedBelow
     const needed = segments.filter(({ number }) => number >= below)
@@ -152,18 +162,18 @@ function* replayAll(directory: Directory, identity: LogIdentity, options: Recove
     if (segments[0]!.number > below) missingStart(replay, segments[0]!.file)
     const { findings } = directory
     findings.push(...replay.findings)
+    const groups = recoveredGroups(replay, { read, bytesMax: cacheBytesMax }, findings)
     // What allows the removals is made durable before them.
-    return conclude(replay, [...directory.repairs, ...end, ...removals], findings)
+    return conclude(replay, groups, [...directory.repairs, ...end, ...removals], findings)
   }
 }
 
 const laterLevel = (level: Level, knows: Level): RefusedError =>
   new RefusedError(finding('laterLevel', '', 0, `level ${level}; this release knows up to ${knows}`))
 
-const createReplay = (log: LogState, cacheBytesMax: number): Replay => ({
+const createReplay = (log: LogState): Replay => ({
   log,
-  tails: new Map(),
-  cacheBytesMax,
+  configs: new Map(),
   findings: [],
   allInDoubt: false,
   peersInDoubt: false,
@@ -175,8 +185,8 @@ function missingStart(replay: Replay, file: string): void {
   loseRecords(replay)
 }
 
-/** Reads all segments in order; returns what makes the end of the log ready for writing. */
-function* replaySegments(replay: Replay, segments: readonly Segment[]): Steps<DiskOp[]> {
+/** Reads all segments in order, and leaves the last ones in `read`; returns what makes the end of the log ready for writing. */
+function* replaySegments(replay: Replay, segments: readonly Segment[], read: ReadSegments): Steps<DiskOp[]> {
   const { log } = replay
   const repairs: DiskOp[] = []
   let previous: Segment | null = null
@@ -199,7 +209,7 @@ function* replaySegments(replay: Replay, segments: readonly Segment[]): Steps<Di
     log.segments.push({ number, bytes: end.end })
     loose = end.loose
     if (newest) repairs.push(...secureEnd(content, end))
-    detachTails(replay)
+    if (at >= segments.length - CACHED_SEGMENTS) read.set(number, bytes)
     previous = segment
   }
   return repairs
@@ -262,27 +272,20 @@ function abandonEnd(replay: Replay, segment: Segment): void {
   log.segments.at(-1)!.bytes = Math.max(segment.bytes, log.options.segmentBytes)
 }
 
-function conclude(replay: Replay, repairs: readonly DiskOp[], findings: Finding[]): Recovered {
+function conclude(
+  replay: Replay,
+  groups: readonly RecoveredGroup[],
+  repairs: readonly DiskOp[],
+  findings: Finding[],
+): Recovered {
   const { log } = replay
   log.covered = false
-  const groups: RecoveredGroup[] = []
-  for (const group of log.groups.values()) {
-    const missing = missingIn(group)
-    if (missing !== null) {
-      const cause =
-        replay.damaged.get(group.group) ??
-        (replay.allInDoubt ? 'records were lost that do not say whose' : undefined)
-      group.corrupt = cause === undefined ? missing : `${missing}: ${cause}`
-      findings.push(finding('incompleteGroup', '', 0, `group ${group.group}: ${group.corrupt}`))
-    }
-    groups.push(recoveredGroup(replay, group.group))
-  }
   if (findings.length === 0)
     findings.push(finding('cleanEnd', segmentName(log.segments.at(-1)!.number), 0, ''))
   return {
     kind: 'recovered',
     log,
-    groups: groups.sort((a, b) => a.group - b.group),
+    groups,
     boot: log.boot?.identity ?? null,
     peers: [...log.peers.values()].map(({ peer }) => peer),
     admitted: log.admitted !== null,
@@ -294,19 +297,40 @@ function conclude(replay: Replay, repairs: readonly DiskOp[], findings: Finding[
   }
 }
 
-function recoveredGroup(replay: Replay, id: GroupId): RecoveredGroup {
-  const group = replay.log.groups.get(groupId(id))!
-  const tail = replay.tails.get(id)
-  const cache = tail?.cache ?? []
-  const usable = group.corrupt === null && cache.at(-1)?.index === group.last
+interface Cache {
+  readonly read: ReadSegments
+  /** For each group. */
+  readonly bytesMax: number
+}
+
+function recoveredGroups(replay: Replay, { read, bytesMax }: Cache, findings: Finding[]): RecoveredGroup[] {
+  const groups = [...replay.log.groups.values()]
+  for (const group of groups) judgeGroup(replay, group, findings)
+  const filled = groups.filter(({ last, base }) => last > base.index).length
+  const cache = { read, bytesMax: bytesMax * Math.min(1, FULL_CACHES_MAX / filled) }
+  return groups.map(group => recoveredGroup(replay, group, cache)).sort((a, b) => a.group - b.group)
+}
+
+function judgeGroup(replay: Replay, group: GroupLog, findings: Finding[]): void {
+  const missing = missingIn(group)
+  if (missing === null) return
+  const cause =
+    replay.damaged.get(group.group) ??
+    (replay.allInDoubt ? 'records were lost that do not say whose' : undefined)
+  group.corrupt = cause === undefined ? missing : `${missing}: ${cause}`
+  findings.push(finding('incompleteGroup', '', 0, `group ${group.group}: ${group.corrupt}`))
+}
+
+function recoveredGroup({ log, configs }: Replay, group: GroupLog, cache: Cache): RecoveredGroup {
   return {
-    group: id,
+    group: group.group,
     hardState: group.hardState,
     base: group.base,
     termRuns: group.corrupt === null ? termRunsOf(group) : [],
     lastIndex: group.last,
-    configs: (tail?.configs ?? []).filter(({ index }) => index > group.base.index),
-    entries: usable ? cache.filter(({ index }) => index > group.base.index) : [],
+    configs: (configs.get(group.group) ?? []).filter(({ index }) => index > group.base.index),
+    entries: group.corrupt === null ? newestEntries(log, group, cache.read, cache.bytesMax) : [],
+    meanEntryBytes: meanEntryBytes(group.rows),
     lastTime: group.lastTime,
     corrupt: group.corrupt,
     soundRuns: group.corrupt === null ? [] : soundRunsOf(group),

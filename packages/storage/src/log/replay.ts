@@ -1,4 +1,3 @@
-import { entryBytes } from '@kvorum/model'
 import type { Entry, GroupId, Index } from '@kvorum/model'
 import { plainKind } from './encryptedEntries.js'
 import { RECORD_KINDS } from './format.js'
@@ -12,8 +11,8 @@ import type { LogState } from './state.js'
 /** The log as far as it has been read again, and what it will be told to whoever starts. */
 export interface Replay {
   readonly log: LogState
-  readonly tails: Map<GroupId, Tail>
-  readonly cacheBytesMax: number
+  /** The configurations in the log of each group, ascending. */
+  readonly configs: Map<GroupId, LoggedConfig[]>
   readonly findings: Finding[]
   /** Every group has lost something, those that were not seen yet as well. */
   allInDoubt: boolean
@@ -22,15 +21,13 @@ export interface Replay {
   damaged: Map<GroupId, string>
 }
 
-/** What raft wants to have in memory of a group's log: its configurations and its newest entries. */
-export interface Tail {
-  configs: { readonly index: Index; readonly data: Uint8Array }[]
-  cache: Entry[]
-  cacheBytes: number
+export interface LoggedConfig {
+  readonly index: Index
+  readonly data: Uint8Array
 }
 
 export function replayRecord(replay: Replay, record: DecodedRecord): void {
-  const { effect, entries } = record
+  const { effect, configs } = record
   if ('group' in effect && !replay.log.groups.has(effect.group)) {
     const group = createGroupLog(effect.group)
     if (replay.allInDoubt) doubtGroup(group)
@@ -39,17 +36,18 @@ export function replayRecord(replay: Replay, record: DecodedRecord): void {
   applyEffect(replay.log, effect)
   switch (effect.kind) {
     case 'entries':
-      replaceTail(tailOf(replay, effect.group), entries, replay.cacheBytesMax)
+      cutConfigs(replay, effect.group, effect.row.first)
+      addConfigs(replay, effect.group, configs)
       return
     case 'moved':
-      fillTail(tailOf(replay, effect.group), entries, replay.cacheBytesMax)
+      addConfigs(replay, effect.group, configs)
       return
     case 'base':
-      if (effect.keep) dropConfigs(tailOf(replay, effect.group), effect.base.index)
-      else replay.tails.delete(effect.group)
+      if (effect.keep) dropConfigs(replay, effect.group, effect.base.index)
+      else replay.configs.delete(effect.group)
       return
     case 'removed':
-      replay.tails.delete(effect.group)
+      replay.configs.delete(effect.group)
       replay.damaged.delete(effect.group)
       return
     case 'purged':
@@ -59,69 +57,29 @@ export function replayRecord(replay: Replay, record: DecodedRecord): void {
   }
 }
 
-function tailOf(replay: Replay, group: GroupId): Tail {
-  let tail = replay.tails.get(group)
-  if (tail === undefined) replay.tails.set(group, (tail = { configs: [], cache: [], cacheBytes: 0 }))
-  return tail
-}
-
-function replaceTail(tail: Tail, entries: readonly Entry[], bytesMax: number): void {
-  const first = entries[0]!.index
-  while ((tail.configs.at(-1)?.index ?? -1) >= first) tail.configs.pop()
-  while ((tail.cache.at(-1)?.index ?? -1) >= first) tail.cacheBytes -= entryBytes(tail.cache.pop()!)
-  extendTail(tail, entries, bytesMax)
+/** Entries replace everything from their first index on. */
+function cutConfigs(replay: Replay, group: GroupId, first: Index): void {
+  const known = replay.configs.get(group)
+  while (known !== undefined && (known.at(-1)?.index ?? -1) >= first) known.pop()
 }
 
 /** Moved entries were in the log before: what is known of them already stays. */
-function fillTail(tail: Tail, entries: readonly Entry[], bytesMax: number): void {
-  for (const { index, kind, data } of entries) {
-    if (kind !== 'config' || tail.configs.some(known => known.index === index)) continue
-    tail.configs.push({ index, data: Buffer.from(data) })
-    tail.configs.sort((a, b) => a.index - b.index)
-  }
-  const last = tail.cache.at(-1)?.index
-  const newer = last === undefined ? entries : entries.filter(({ index }) => index > last)
-  cacheEntries(tail, newer, bytesMax)
-}
-
-function extendTail(tail: Tail, entries: readonly Entry[], bytesMax: number): void {
-  for (const { index, kind, data } of entries)
-    if (kind === 'config') tail.configs.push({ index, data: Buffer.from(data) })
-  cacheEntries(tail, entries, bytesMax)
-}
-
-/** Keeps the newest entries without gaps, oldest dropped first; in twice the room, so that dropping is rare. */
-function cacheEntries(tail: Tail, entries: readonly Entry[], bytesMax: number): void {
-  const first = entries[0]
-  if (first === undefined || bytesMax === 0) return
-  if (tail.cache.length > 0 && tail.cache.at(-1)!.index + 1 !== first.index) {
-    tail.cache = []
-    tail.cacheBytes = 0
-  }
-  for (const entry of entries) {
-    tail.cache.push(entry)
-    tail.cacheBytes += entryBytes(entry)
-  }
-  if (tail.cacheBytes > bytesMax * 2) trimCache(tail, bytesMax)
-}
-
-export function trimCache(tail: Tail, bytesMax: number): void {
-  let drop = 0
-  while (tail.cacheBytes > bytesMax && drop < tail.cache.length)
-    tail.cacheBytes -= entryBytes(tail.cache[drop++]!)
-  if (drop > 0) tail.cache = tail.cache.slice(drop)
-}
-
-/** Cached entries are views of a segment's bytes; copies let go of the segment. */
-export function detachTails(replay: Replay): void {
-  for (const tail of replay.tails.values()) {
-    trimCache(tail, replay.cacheBytesMax)
-    tail.cache = tail.cache.map(entry => ({ ...entry, data: Buffer.from(entry.data) }))
+function addConfigs(replay: Replay, group: GroupId, entries: readonly Entry[]): void {
+  for (const { index, data } of entries) {
+    const known = replay.configs.get(group) ?? []
+    const at = known.findLastIndex(config => config.index <= index)
+    if (known[at]?.index !== index) known.splice(at + 1, 0, { index, data: Buffer.from(data) })
+    replay.configs.set(group, known)
   }
 }
 
-function dropConfigs(tail: Tail, index: Index): void {
-  tail.configs = tail.configs.filter(config => config.index > index)
+function dropConfigs({ configs }: Replay, group: GroupId, index: Index): void {
+  const known = configs.get(group)
+  if (known !== undefined)
+    configs.set(
+      group,
+      known.filter(config => config.index > index),
+    )
 }
 
 /** A synced record that cannot be read, but whose header can. */
@@ -163,19 +121,19 @@ function loseGroupRecord(replay: Replay, kind: number, id: GroupId, file: string
       return
     case RECORD_KINDS.entries:
       doubtEntries(group)
-      replay.tails.delete(id)
+      replay.configs.delete(id)
       return
     case RECORD_KINDS.base:
       doubtEntries(group)
       group.baseDoubt = true
-      replay.tails.delete(id)
+      replay.configs.delete(id)
       return
     case RECORD_KINDS.moved:
       group.moveLost = true
       return
     default:
       doubtGroup(group)
-      replay.tails.delete(id)
+      replay.configs.delete(id)
   }
 }
 
@@ -184,5 +142,5 @@ export function loseRecords(replay: Replay): void {
   replay.allInDoubt = true
   replay.peersInDoubt = true
   for (const group of replay.log.groups.values()) doubtGroup(group)
-  replay.tails.clear()
+  replay.configs.clear()
 }

@@ -65,6 +65,12 @@ export function rowAt(rows: Rows, at: number): Row {
   }
 }
 
+export function meanEntryBytes({ first, last, length, head, tail }: Rows): number {
+  let bytes = 0
+  for (let at = head; at < tail; at++) bytes += length[at]!
+  return head === tail ? 0 : bytes / (last[tail - 1]! - first[head]! + 1)
+}
+
 /** The first row whose last index is at or above `index`; `tail` when there is none. */
 export function findRow(rows: Rows, index: Index): number {
   let low = rows.head
@@ -112,7 +118,13 @@ export function placeRow(rows: Rows, row: Row): void {
 }
 
 function setRow(rows: Rows, at: number, row: Row): void {
-  for (const column of COLUMNS) rows[column][at] = row[column]
+  rows.first[at] = row.first
+  rows.last[at] = row.last
+  rows.term[at] = row.term
+  rows.segment[at] = row.segment
+  rows.offset[at] = row.offset
+  rows.length[at] = row.length
+  rows.chain[at] = row.chain
 }
 
 /** Moves the used rows to the front, into larger columns if more than half of the capacity is in use. */

@@ -1,7 +1,12 @@
-import { crc32 } from 'node:zlib'
 import type { DiskCipher } from '../encryption/cipher.js'
 import { plainKind, readPayload } from './encryptedEntries.js'
-import { RECORD_HEADER_BYTES, RECORD_TRAILER_BYTES, recordKind, SEGMENT_HEADER_BYTES } from './format.js'
+import {
+  crcOf,
+  RECORD_HEADER_BYTES,
+  RECORD_TRAILER_BYTES,
+  recordKind,
+  SEGMENT_HEADER_BYTES,
+} from './format.js'
 import { decodePayload } from './payload.js'
 import type { DecodedRecord } from './payload.js'
 import { decodeRecordHeader, decodeWatermark, isWatermark } from './record.js'
@@ -102,7 +107,7 @@ function readBatch(segment: SegmentBytes, at: number, expected: number, known: n
   let end = bodyEnd + RECORD_TRAILER_BYTES
   if (end > segment.bytes.length) return null
   let chain = segment.bytes.readUInt32BE(bodyEnd)
-  if (known !== null && crc32(segment.bytes.subarray(at, bodyEnd), known) !== chain) return null
+  if (known !== null && crcOf(segment.bytes, at, bodyEnd, known) !== chain) return null
   if (known !== null) assertKnown(segment, at, first.kind)
   const watermark = isWatermark(first.kind) ? watermarkAt(segment, at, first) : null
   if (watermark === null || end + watermark.bytes > segment.bytes.length) return null
@@ -131,7 +136,7 @@ function readRecord(
   const end = bodyEnd + RECORD_TRAILER_BYTES
   if (end > segment.bytes.length) return null
   const chain = segment.bytes.readUInt32BE(bodyEnd)
-  if (crc32(segment.bytes.subarray(at, bodyEnd), seed) !== chain) return null
+  if (crcOf(segment.bytes, at, bodyEnd, seed) !== chain) return null
   return { decoded: decodeAt(segment, at, header, seed), end, chain }
 }
 
@@ -232,10 +237,10 @@ function salvage(
     }
     if (header.record > log.nextRecord) lost(replay, segment, at)
     const stored = segment.bytes.readUInt32BE(bodyEnd)
-    const body = segment.bytes.subarray(at, bodyEnd)
-    const seed = seeds.find(each => crc32(body, each) === stored)
+    const continued = (seed: number): number => crcOf(segment.bytes, at, bodyEnd, seed)
+    const seed = seeds.find(each => continued(each) === stored)
     takeSalvaged(replay, segment, at, header, seed)
-    seeds = seed === undefined && seeds.length > 0 ? [stored, crc32(body, seeds[0])] : [stored]
+    seeds = seed === undefined && seeds.length > 0 ? [stored, continued(seeds[0]!)] : [stored]
     log.nextRecord = header.record + 1
     log.chain = stored
     at = end

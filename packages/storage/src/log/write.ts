@@ -1,8 +1,8 @@
-import { crc32 } from 'node:zlib'
 import { assert, unreachable } from '@kvorum/model'
 import type { DiskOp } from '../disk.js'
 import type { DiskCipher } from '../encryption/cipher.js'
 import {
+  crcOf,
   encodeSegmentHeader,
   PAYLOAD_BYTES_MAX,
   putU64,
@@ -213,11 +213,11 @@ function putRecord(
   bytes.writeUInt32BE(RECORD_KINDS[kind] * 2 ** 24, at + 12)
   putU64(bytes, at + 16, group)
   bytes.writeUInt32BE(length, at + 24)
-  bytes.writeUInt32BE(crc32(bytes.subarray(at + 4, at + RECORD_HEADER_BYTES), cursor.salt), at)
+  bytes.writeUInt32BE(crcOf(bytes, at + 4, at + RECORD_HEADER_BYTES, cursor.salt), at)
   const payload = at + RECORD_HEADER_BYTES
   put(payload)
   const end = payload + length
-  cursor.chain = crc32(bytes.subarray(at, end), cursor.chain)
+  cursor.chain = crcOf(bytes, at, end, cursor.chain)
   cursor.at = bytes.writeUInt32BE(cursor.chain, end)
   cursor.nextRecord++
 }
@@ -236,7 +236,7 @@ function putWatermark(cursor: Cursor, at: number, offset: number, length: number
   putU64(cursor.bytes, at, cursor.segment)
   cursor.bytes.writeUInt32BE(offset, at + 8)
   const end = at + length - 4
-  cursor.bytes.writeUInt32BE(crc32(cursor.bytes.subarray(at, end), cursor.salt), end)
+  cursor.bytes.writeUInt32BE(crcOf(cursor.bytes, at, end, cursor.salt), end)
 }
 
 function putItem(cursor: Cursor, item: LogItem, cipher: DiskCipher | null): LogEffect {
