@@ -214,6 +214,8 @@ export const LIMITS = {
   installsMax: 4,
   /** Purgeable bytes that are worth a sync of the state store to be rid of. */
   snapshotBytes: 64 * MiB,
+  /** Of applied entries, in the logs of all replicas of a node together. A start reads them all. */
+  keptLogBytesMax: 256 * MiB,
 
   /** A frame between nodes. */
   frameBytesMax: 64 * MiB,

@@ -28,6 +28,7 @@ import { driveShardOperations } from './shards/shardOperations.js'
 import { mayLead } from './state/checking.js'
 import { leaderNode, leads } from './state/membership.js'
 import { hurryDuties, type Group, type NodeState, type Turn } from './state/state.js'
+import { keepLogBudget } from './store/logBudget.js'
 import { noticeUnfilled } from './store/repairs.js'
 import { driveOrphans } from './transactions/orphans.js'
 import { tendAlarms } from './upkeep/alarms.js'
@@ -93,6 +94,7 @@ export function doDuties(turn: Turn): void {
   driveAutoCompaction(turn)
   driveChecks(turn)
   expireStreams(turn)
+  keepLogBudget(turn)
   notifyProgress(turn)
   driveAuthChanges(turn)
   const meta = state.groups.get(META_GROUP)

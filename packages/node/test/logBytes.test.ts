@@ -5,6 +5,7 @@ import {
   countAppended,
   countPurged,
   createLogBytes,
+  estimateBytes,
   purgeableByBytes,
 } from '#src/store/logBytes.js'
 
@@ -46,4 +47,14 @@ t.test('marks of what was purged go', async t => {
   countPurged(log, 90)
   t.equal(log.marks[0]!.index, 90)
   t.equal(bytesUpTo(log, 95), 9_500)
+})
+
+t.test('the bytes of any stretch are estimated between the marks, and from what a start found', async t => {
+  const log = createLogBytes(1_000, 10 * KEEP, 50)
+  t.equal(estimateBytes(log, 900, 1_000, 1_000), 5_000)
+  countAppended(log, entries(1_001, 1_025))
+  t.equal(estimateBytes(log, 1_003, 1_024, 1_025), 2_100)
+  t.equal(estimateBytes(log, 990, 1_025, 1_025), 3_000)
+  countPurged(log, 1_015)
+  t.equal(estimateBytes(log, 1_015, 1_025, 1_025), 1_000)
 })

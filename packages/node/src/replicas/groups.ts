@@ -57,7 +57,7 @@ export const emptyGroup = (
   quarantined: null,
   repairs: createRepairs(),
   durableApplied: 0,
-  logBytes: createLogBytes(recovered.lastIndex, catchUpBytes),
+  logBytes: createLogBytes(recovered.lastIndex, catchUpBytes, recovered.meanEntryBytes),
   ledTerm: 0,
   makesWayAt: 0,
   knownLeader: NO_REPLICA,

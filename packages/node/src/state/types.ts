@@ -204,6 +204,7 @@ export interface NodeLimits {
   readonly snapshotEntries: number
   /** The same in bytes of the log, whichever comes first. */
   readonly snapshotBytes: number
+  readonly keptLogBytesMax: number
   readonly snapshotChunkBytes: number
   readonly watchQueueBytesMax: number
   readonly snapshotPageRowsMax: number
@@ -274,6 +275,8 @@ export interface RecoveredGroup {
   /** Encoded configurations in the log, ascending. */
   readonly configs: readonly { readonly index: Index; readonly data: Uint8Array }[]
   readonly entries: readonly Entry[]
+  /** What an entry of this log takes on disk. */
+  readonly meanEntryBytes?: number
   readonly lastTime: Millis
   /** Damage that cannot be told from lost acknowledged entries: the group neither votes nor answers. */
   readonly corrupt: string | null

@@ -18,6 +18,8 @@ export interface Flushing {
   /** The one that the store is writing. */
   out: Batch | null
   lastAt: Millis
+  /** When the logs are next compared with their budget. */
+  budgetDue: Millis
   /** The next batch must be synced (to purge the log, or to finish an installed snapshot). */
   wantSync: boolean
   /** Layers that are in the store, kept until no fetch from before relies on them. */
@@ -48,6 +50,7 @@ export const createFlushing = (): Flushing => ({
   queue: [],
   out: null,
   lastAt: 0,
+  budgetDue: 0,
   wantSync: false,
   stored: [],
   flushed: new Map(),
@@ -194,11 +197,11 @@ function purge(turn: Turn, group: Group): void {
 function purgeableUpTo(turn: Turn, group: Group, held: Index): Index {
   const { catchUpEntries, catchUpBytes } = turn.state.options.limits
   const tail = Math.max(held - catchUpEntries, purgeableByBytes(group.logBytes, catchUpBytes))
-  return Math.min(held, tail, purgeableForSnapshots(turn.state, group))
+  return Math.min(held, Math.max(tail, group.logBytes.cutAt), purgeableForSnapshots(turn.state, group))
 }
 
 /** A follower goes on from the index of its snapshot. The entries behind that stay while it is sent, and the disk has room. */
-function purgeableForSnapshots({ streams, diskRoom, options }: NodeState, group: Group): Index {
+export function purgeableForSnapshots({ streams, diskRoom, options }: NodeState, group: Group): Index {
   if (streams.size === 0 || diskRoom.room !== 'enough') return Infinity
   let oldest = Infinity
   for (const { group: sent, source } of streams.values())

@@ -2,8 +2,8 @@ import type { Entry, Index } from '@kvorum/model'
 
 /**
  * How many bytes of a group's log lie behind which index, roughly, so that purging can go by bytes as
- * well as by entries. Only of what this start appended: what was there before counts as one piece, of unknown
- * size, that ends where the log was found to end.
+ * well as by entries. Only of what this start appended: what was there before counts as one piece
+ * that ends where the log was found to end.
  */
 export interface LogBytes {
   /** Ascending in both. `total` counts every byte appended up to and including `index`. */
@@ -11,16 +11,22 @@ export interface LogBytes {
   total: number
   /** Bytes between two marks. */
   readonly markEvery: number
+  /** The mean size of the entries that this start found. */
+  readonly foundEntryBytes: number
+  /** Up to here the log is to be purged whatever followers may want; see logBudget.ts. */
+  cutAt: Index
 }
 
 const MARKS = 64
 /** What an entry costs beside its data. */
 const ENTRY_BYTES = 32
 
-export const createLogBytes = (lastIndex: Index, catchUpBytes: number): LogBytes => ({
+export const createLogBytes = (lastIndex: Index, catchUpBytes: number, foundEntryBytes = 0): LogBytes => ({
   marks: [{ index: lastIndex, total: 0 }],
   total: 0,
   markEvery: Math.ceil(catchUpBytes / MARKS),
+  foundEntryBytes,
+  cutAt: 0,
 })
 
 export function countAppended(log: LogBytes, entries: readonly Entry[]): void {
@@ -49,4 +55,17 @@ export function bytesUpTo(log: LogBytes, index: Index): number {
 /** The first index that may be purged up to so that no more than `keep` bytes stay; 0 when all may stay. */
 export function purgeableByBytes(log: LogBytes, keep: number): Index {
   return log.marks.findLast(mark => log.total - mark.total > keep)?.index ?? 0
+}
+
+/** Of the entries behind `from`, up to `to`. Entries between two marks are taken to be of one size. */
+export const estimateBytes = (log: LogBytes, from: Index, to: Index, lastIndex: Index): number =>
+  estimateUpTo(log, to, lastIndex) - estimateUpTo(log, from, lastIndex)
+
+function estimateUpTo({ marks, total, foundEntryBytes }: LogBytes, index: Index, lastIndex: Index): number {
+  const at = marks.findLastIndex(mark => mark.index <= index)
+  const before = marks[at]
+  const next = marks[at + 1] ?? { index: lastIndex, total }
+  if (before === undefined) return next.total - (next.index - index) * foundEntryBytes
+  const share = index === before.index ? 0 : (index - before.index) / (next.index - before.index)
+  return before.total + share * (next.total - before.total)
 }

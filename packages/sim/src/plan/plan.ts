@@ -105,6 +105,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       catchUpBytes: own.pick([2_000, 50_000, Infinity]),
       snapshotEntries: tuning.snapshotEvery,
       snapshotBytes: own.pick([2_000, 50_000, Infinity]),
+      keptLogBytesMax: tuning.keptLogBytesMax ?? LIMITS.keptLogBytesMax,
       snapshotChunkBytes: Math.max(500, tuning.snapshotChunkBytes),
       watchQueueBytesMax: own.pick([300, 5_000, 1_000_000]),
       snapshotPageRowsMax: tuning.pageRowsMax,

@@ -8,6 +8,7 @@ import {
   withMerges,
   withPairs,
   withResends,
+  withShortLogs,
   withSlowStores,
   withUpgrades,
   type ShardFaults,
@@ -58,6 +59,7 @@ export type ProfileName =
   | 'resends'
   | 'expiries'
   | 'slowStores'
+  | 'shortLogs'
   | 'stalls'
   | 'overload'
 
@@ -307,6 +309,8 @@ export function applyProfile(
       return sharded(withExpiries, ['shards', 'moves', 'merges'])
     case 'slowStores':
       return sharded(withSlowStores)
+    case 'shortLogs':
+      return sharded(withShortLogs)
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
@@ -490,4 +494,5 @@ export const PROFILES: readonly ProfileName[] = [
   'resends',
   'expiries',
   'slowStores',
+  'shortLogs',
 ]

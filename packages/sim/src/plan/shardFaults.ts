@@ -164,3 +164,17 @@ export const withSlowStores: ShardFaults = (base, random) => {
     },
   }
 }
+
+/** The logs of all shards share a budget that is soon used up, so it is what purges them, while members lose power. */
+export const withShortLogs: ShardFaults = (base, random) => {
+  const merging = withMerges(base, random)
+  const keptLogBytesMax = random.pick([1, 5_000, 20_000])
+  return {
+    ...merging,
+    tuning: { ...merging.tuning, snapshotEvery: 1_000, keepEntries: 1_000, keptLogBytesMax },
+    faults: {
+      ...merging.faults,
+      crash: { every: 3 * SECOND, lastsMax: SECOND, powerLoss: true, allAtOnceChance: 0.1 },
+    },
+  }
+}

@@ -93,6 +93,8 @@ export interface TuningOptions {
   readonly snapshotEvery: number
   /** Applied entries kept behind the purgeable index. */
   readonly keepEntries: number
+  /** Of the logs of all groups of a node together; absent: as in production. */
+  readonly keptLogBytesMax?: number
   readonly segmentBytes: number
   readonly appendBytesMax: number
   readonly inflightBytesMax: number
