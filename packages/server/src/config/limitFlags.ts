@@ -97,7 +97,7 @@ export const LIMIT_FLAGS = {
       LIMITS.catchUpEntries,
       { least: 0, most: 1_000_000 },
       'entries',
-      'Applied log entries to keep for slow followers.',
+      'Applied log entries to keep for slow followers. The shards of a member keep at most 256 MiB together.',
     ),
   ),
 } as const satisfies Readonly<Record<string, Flag<unknown>>>
