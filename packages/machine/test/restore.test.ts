@@ -236,3 +236,34 @@ t.test('a key that etcd has deleted and put again in one revision outlives a com
     t.equal(shard.machine.logicalBytes - shard.machine.purge.freed, read(shard, measureShard).bytes)
   }
 })
+
+t.test('a key is put again after a deletion of many, wherever the pages of the backup end', async t => {
+  const change = (
+    kind: NumberedChange['kind'],
+    revision: number,
+    sub: number,
+    name: number,
+  ): NumberedChange => {
+    const key = Buffer.from(`k${String(name).padStart(4, '0')}`)
+    const kv = { key, create: revision, mod: revision, version: 1, value: EMPTY, lease: NO_LEASE }
+    return { revision, sub, kind, kv }
+  }
+  const names = Array.from({ length: 700 }, (_, name) => name)
+  const changes = [
+    ...names.map(name => change('put', 2, name, name)),
+    ...names.map(name => change('delete', 3, name, name)),
+    ...[699, 0, 800].map((name, at) => change('put', 3, names.length + at, name)),
+  ]
+  const source = createShard()
+  Object.assign(source.machine, { revision: 3, applied: 1, appliedTerm: 1 })
+  const [whole, ...paged] = [changes.length, 700, 333].map(pageRows => restored(source, changes, pageRows))
+  const changesOf = (shard: Shard): string =>
+    backup(shard)
+      .map(({ kind, sub }) => `${kind} ${sub}`)
+      .join()
+  t.equal(backup(whole!).length, changes.length - 2, 'two deletions are taken back')
+  for (const shard of paged) {
+    t.equal(changesOf(shard), changesOf(whole!))
+    t.equal(shard.machine.logicalBytes, whole!.machine.logicalBytes)
+  }
+})

@@ -15,14 +15,7 @@ import {
 import { createReader } from '../reads/reader.js'
 import type { NumberedChange } from '../reads/versions.js'
 import { type Overlay, overlayPut, overlaySnapshot } from '../rows/overlay.js'
-import {
-  decodeCurrent,
-  encodeCurrent,
-  encodeHistory,
-  encodePast,
-  encodeTombstone,
-  type HistoryRecord,
-} from '../rows/record.js'
+import { decodeCurrent, encodeCurrent, encodeHistory, encodePast, encodeTombstone } from '../rows/record.js'
 import { attachmentKey, currentKey, historyKey, historyStart, pastKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import { getRows } from '../rows/view.js'
@@ -31,6 +24,7 @@ import { chargeOf } from '../state/entryWrites.js'
 import { authFenceRow, configRow, guardRow, leaseRow, metaRow, purgeRow } from '../state/groupRows.js'
 import { createMachine, type Lease, type Machine, type MachineOptions } from '../state/machine.js'
 import { versionCharge } from '../state/quota.js'
+import { type Deletion, earlierDeletions, type Replaced } from './earlierDeletions.js'
 
 /**
  * Builds a shard's rows anew from a backup: what `versions.ts` says in the order in which it was written, old
@@ -44,21 +38,13 @@ export interface Restore {
   /** Of the last change. */
   revision: Revision
   sub: number
-  /** The keys that this revision has deleted, if it is in the history. */
-  readonly deleted: Map<string, Deletion>
+  /** Keys that this revision has deleted, if it is in the history: all that the changes at hand may put again. */
+  deleted: Map<string, Deletion>
   /** As for an entry's digest. */
   sum: number
   /** How many keys each lease has that the backup does not know; null: such keys stay without one. */
   readonly lost: Map<LeaseId, number> | null
   readonly lostLeaseTtl: number
-}
-
-/** What a change has replaced. */
-type Replaced = Omit<HistoryRecord, 'kind'>
-
-interface Deletion {
-  readonly sub: number
-  readonly replaced: Replaced
 }
 
 export interface RestoreOptions extends MachineOptions {
@@ -121,6 +107,12 @@ export function* restoreChanges(
   const { view } = createReader(machine, overlaySnapshot(overlay))
   const rowKeys = changes.map(({ kv }) => currentKey(kv.key))
   const rows = yield* getRows(view, rowKeys)
+  const continued = changes.filter(({ revision, kind }) => revision === restore.revision && kind === 'put')
+  restore.deleted = yield* earlierDeletions(
+    view,
+    restore.revision,
+    continued.map(({ kv }) => kv.key),
+  )
   const latest = new Map<string, KeyValue | null>()
   for (const [i, change] of changes.entries()) {
     const name = toKeyString(change.kv.key)
