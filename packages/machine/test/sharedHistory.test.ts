@@ -28,6 +28,7 @@ import {
   walkOn,
   type Machine,
 } from '@kvorum/machine'
+import { pastKey } from '#src/rows/rowKeys.js'
 import { createRandom, type Random } from './random.js'
 import { applyNext, checksum, createShard, drive, flush, purge, type Shard } from './shard.js'
 
@@ -229,4 +230,19 @@ t.test('a walk finds both changes where a revision has deleted a key and put it 
   const rows = walked(quiet, scans, createRandom(1))
   t.equal(rows.filter(row => row.key[0] === 'H'.charCodeAt(0)).length, 4)
   t.equal(ownKeys(quiet, rows), ownKeys(quiet, allOf(quiet, scans)))
+})
+
+t.test('a search is given up when its versions take too much memory, which long keys do sooner', async t => {
+  const searches = (keyBytes: number): boolean => {
+    const { machine } = new Shards().all[1]!
+    const walk = beginWalk(machine, clearScans(machine), true)
+    const key = Buffer.alloc(keyBytes, 'b')
+    const rows = Array.from({ length: 130_000 }, (_, at) => ({ key: pastKey(key, at + 2), value: NO_BYTES }))
+    const step = walkOn(walk, checksum, { rowsMax: rows.length, bytesMax: Infinity })
+    step.next()
+    step.next({ values: [], pages: [{ rows, more: false }] })
+    return walk.search !== null
+  }
+  t.ok(searches(10))
+  t.notOk(searches(250))
 })

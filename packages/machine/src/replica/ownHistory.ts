@@ -48,23 +48,25 @@ export const COST = { get: 2, scan: 32 } as const
 
 const POSITIONS_TRIED = 4
 
-/** They bound the memory of a search. */
-const REVISIONS_MAX = 256 * 1024
 const KEY_BYTES_MAX = 256
+/** What a version takes in memory beside its key. */
+const VERSION_BYTES = 160
 
-/** Adds the versions among these rows. False: there are too many, or a row is damaged. */
-export function addVersions(changes: Changes, checksum: Checksum, rows: readonly StoreRow[]): boolean {
+/** Adds the versions among these rows, and returns the memory that they take. Null: a row is damaged. */
+export function addVersions(changes: Changes, checksum: Checksum, rows: readonly StoreRow[]): number | null {
+  let bytes = 0
   for (const row of rows) {
     if (row.key[0] !== TABLES.current && row.key[0] !== TABLES.past) continue
     const version = versionOf(checksum, row)
-    if (version === null) return false
+    if (version === null) return null
     const { revision, key } = version
     const others = changes.get(revision)
     if (others === null) continue
     const isTried = key.length <= KEY_BYTES_MAX && others?.length !== POSITIONS_TRIED
     changes.set(revision, isTried ? [...(others ?? []), version] : null)
+    bytes += VERSION_BYTES + (isTried ? key.length : 0)
   }
-  return changes.size <= REVISIONS_MAX
+  return bytes
 }
 
 function versionOf(checksum: Checksum, { key: rowKey, value }: StoreRow): Version | null {

@@ -40,6 +40,8 @@ type Search = Collecting | Trying | Scanning
 interface Collecting {
   readonly kind: 'collecting'
   readonly changes: Changes
+  /** The memory that they take. */
+  bytes: number
 }
 
 interface Trying {
@@ -70,6 +72,9 @@ export interface PageSize {
 /** Of a history row, roughly. */
 const ROW_BYTES = 64
 
+/** A shard whose versions take more memory than this reads the whole history instead. */
+const SEARCH_BYTES_MAX = 48 * 1024 * 1024
+
 /** Stretches that are read in one fetch. */
 const STRETCHES_MAX = 32
 
@@ -94,7 +99,7 @@ export function beginWalk(
   return {
     // The revision of a current version is in its value.
     scans: own.map(scan => (looks && scan.gte[0] === TABLES.current ? { ...scan, values: true } : scan)),
-    search: looks ? { kind: 'collecting', changes: new Map() } : null,
+    search: looks ? { kind: 'collecting', changes: new Map(), bytes: 0 } : null,
     shared: scans.filter(isSharedScan),
   }
 }
@@ -148,7 +153,10 @@ function* readScan(walk: ShardWalk, checksum: Checksum, { rowsMax, bytesMax }: P
   const page = pages[0]!
   walk.scans.splice(0, 1, ...restOf(next, page))
   const { search } = walk
-  if (search?.kind === 'collecting' && !addVersions(search.changes, checksum, page.rows)) walk.search = null
+  if (search?.kind === 'collecting') {
+    search.bytes += addVersions(search.changes, checksum, page.rows) ?? Infinity
+    if (search.bytes > SEARCH_BYTES_MAX) walk.search = null
+  }
   return { rows: [...page.rows], cost: bytesOf(page.rows) }
 }
 
