@@ -336,4 +336,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'two replicas had entries of a new shard, and had lost its members in a crash: it never got a leader',
   },
+  {
+    seed: 1012,
+    profile: 'merges',
+    draw: 12,
+    found: 'the simulator let a prepare that had to wait end earlier transactions (its own mistake)',
+  },
 ]

@@ -149,7 +149,9 @@ export class TransactionTruth {
           this.#state = known
           return NOTHING
         }
-        this.#state = applyPrepare(known, lockedBy(own ?? prepare, truth), after, range).state
+        const { state, vote } = applyPrepare(known, lockedBy(own ?? prepare, truth), after, range)
+        // An entry that has to wait has no effect, not even by what it says of earlier transactions.
+        if (vote.kind !== 'wait') this.#state = state
         if (isPrepared(this.#state, prepare)) this.#prepared(prepare.id)
         return NOTHING
       }
