@@ -7,7 +7,7 @@ import { createChecking } from '#src/state/checking.js'
 import { judgeHashes } from '#src/upkeep/hashVerdict.js'
 import { NO_MAINTENANCE } from '#src/state/maintenance.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
-import { get, leader, pairs, put } from './requests.js'
+import { get, leader, pairs, put, reply } from './requests.js'
 import { watch } from './watching.js'
 
 const id = (n: number): NodeId => nodeId(BigInt(n))
@@ -114,6 +114,39 @@ t.test('from time to time: the member whose data was changed is named, and all a
     }
     cluster.run(2_000)
     t.equal(alarmsOf(first).length, 1, 'once')
+  }
+})
+
+t.test('from time to time: one against one, the leader waits a while for the third', async t => {
+  for (const comesBack of [true, false]) {
+    const cluster = checked({ everyMs: 60_000 })
+    const first = filled(cluster)
+    const [sound, third] = cluster.nodes.filter(node => node !== first) as [MiniNode, MiniNode]
+    change(cluster, first, 'k3')
+    third.kill()
+    shardOf(first).checking.everyAt = cluster.now
+    cluster.until(() => first.notes.some(note => note.includes('too few answered to tell which is right')))
+    cluster.run(6_000)
+    t.strictSame(alarmsOf(first), [])
+    if (comesBack) third.restart()
+    cluster.until(() => alarmsOf(first).length > 0, 30_000)
+    t.strictSame(alarmsOf(first), [{ member: (comesBack ? first : sound).id, alarm: 'corrupt' }])
+  }
+})
+
+t.test('during the alarm an operator can still compare the members', async t => {
+  const maintenance = { corruptCheck: { ...NO_MAINTENANCE.corruptCheck, everyMs: 500 } }
+  for (const shards of [{}, { ranges: rangesBetween([utf8('k5')]), oracle: true }]) {
+    const cluster = new MiniCluster({ maintenance, ...shards })
+    const first = filled(cluster)
+    change(cluster, first, 'k3')
+    cluster.until(() => cluster.nodes.every(node => alarmsOf(node).length > 0))
+    const [own, one, other] = [first, ...cluster.nodes.filter(node => node !== first)].map(node => {
+      const answer = reply(cluster.ask(node, { kind: 'hashKv', revision: 0 }))
+      return answer.kind === 'hashed' ? answer.hash : null
+    })
+    t.equal(one, other)
+    t.not(own, one)
   }
 })
 

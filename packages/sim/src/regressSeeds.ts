@@ -342,4 +342,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 12,
     found: 'the simulator let a prepare that had to wait end earlier transactions (its own mistake)',
   },
+  {
+    seed: 1108,
+    profile: 'merges',
+    draw: 12,
+    found: 'a damaged leader called a sound member corrupt, because the third gave no hash at that moment',
+  },
 ]

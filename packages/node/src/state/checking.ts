@@ -25,6 +25,8 @@ export interface Checking {
   comparedCompact: Revision
   /** Checks in a row that left somebody out. */
   repeated: number
+  /** Checks in a row that found a difference, and could not tell whose data is right. */
+  ties: number
 }
 
 export const createChecking = ({ corruptCheck }: MaintenanceOptions): Checking => ({
@@ -38,6 +40,7 @@ export const createChecking = ({ corruptCheck }: MaintenanceOptions): Checking =
   compactedAt: 0,
   comparedCompact: 0,
   repeated: 0,
+  ties: 0,
 })
 
 /** Whether something of this shard is still to be compared before a client may see it. */

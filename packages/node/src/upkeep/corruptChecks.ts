@@ -1,4 +1,4 @@
-import { LIMITS, type Revision } from '@kvorum/model'
+import { LIMITS, type NodeId, type Revision } from '@kvorum/model'
 import { leads } from '../state/membership.js'
 import { fatal, note, type Group, type Turn } from '../state/state.js'
 import { changeOwnAlarm } from './alarms.js'
@@ -9,6 +9,8 @@ import type { HashVerdict } from './hashVerdict.js'
 const START_AGAIN_MS = 1_000
 /** A later check that left somebody out is repeated once after this long, for those who were a moment late. */
 const REPEAT_MS = 5_000
+/** So often members that differ are compared again, while those who could tell which one is right give no hash. */
+const TIES_MAX = 3
 /** A check that found the member busy with those of other shards is tried again after this long. */
 const BUSY_MS = 500
 /** Another member that a leader has not heard for this long will not be compared with it: starting takes less. */
@@ -145,15 +147,42 @@ function checkLater(turn: Turn, group: Group): void {
   const verdict = verdictOf(turn, group, comparison)
   if (verdict === null || !isAnswered(comparison)) return
   checking.comparison = null
-  for (const member of verdict.differing) {
-    note(turn, 'error', 'Data check failed: a member has different data from the others', {
-      group: group.id,
-      member: member.toString(16),
-      revision: comparison.own!.revision,
-    })
-    changeOwnAlarm(turn, 'raise', { member, alarm: 'corrupt' })
+  const isTied = isTie(turn, verdict)
+  checking.ties = isTied ? checking.ties + 1 : 0
+  if (isTied) tellOfTie(turn, group, verdict)
+  if (isTied && checking.ties <= TIES_MAX) {
+    if (checking.comparing === 0) checking.everyAt = Math.min(checking.everyAt, turn.now + REPEAT_MS)
+    else checking.compactedAt = Math.min(checking.compactedAt, turn.now + REPEAT_MS)
+    return
   }
+  for (const member of verdict.differing) raiseAlarm(turn, group, member, comparison.own!.revision)
   leftOut(turn, group, verdict)
+}
+
+/** This member may be the damaged one. An operator who replaced the other would copy the damage. */
+const isTie = ({ state }: Turn, { differing, confirmed, unknown }: HashVerdict): boolean =>
+  differing.length > 0 && unknown.length > 0 && !confirmed && !differing.includes(state.options.self)
+
+function tellOfTie(turn: Turn, group: Group, { differing, unknown }: HashVerdict): void {
+  note(
+    turn,
+    'error',
+    'Data check: members have different data, and too few answered to tell which is right',
+    {
+      group: group.id,
+      members: [turn.state.options.self, ...differing].map(node => node.toString(16)).join(' '),
+      silent: unknown.map(node => node.toString(16)).join(' '),
+    },
+  )
+}
+
+function raiseAlarm(turn: Turn, group: Group, member: NodeId, revision: Revision): void {
+  note(turn, 'error', 'Data check failed: a member has different data from the others', {
+    group: group.id,
+    member: member.toString(16),
+    revision,
+  })
+  changeOwnAlarm(turn, 'raise', { member, alarm: 'corrupt' })
 }
 
 function planChecks(turn: Turn, group: Group): void {
