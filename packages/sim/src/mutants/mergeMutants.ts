@@ -26,7 +26,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'takeSession(entry, session);',
     replacement: ';',
     profile: 'merges',
-    seeds: [13],
+    seeds: [14],
   },
   {
     id: 'M70',

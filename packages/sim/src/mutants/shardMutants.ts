@@ -98,7 +98,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [2],
+    seeds: [32],
     breaks: 'I39',
   },
   {
@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isSplitUndecided(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [31],
+    seeds: [44],
   },
   {
     id: 'M65',
