@@ -13,7 +13,7 @@ export const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 
 /** Of a user's shell: without what npm and a test runner add. */
 const env = Object.fromEntries(
-  Object.entries(process.env).filter(
+  Object.entries({ NODE_EXTRA_CA_CERTS: process.env['KVORUM_TEST_REGISTRY_CERTS'], ...process.env }).filter(
     ([name]) => name !== 'NODE_OPTIONS' && !/^(npm_|TAP|INIT_CWD)/.test(name),
   ),
 )

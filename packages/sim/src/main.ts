@@ -17,6 +17,7 @@ const USAGE = `Usage: npm run sim -- [--seeds N] [--from S] | --seed S | --kept 
   --kept                the seeds that once found a defect, each with its profile and draw
   --virtual-seconds X   length of the phase with faults
   --profile NAME        ${PROFILES.join(', ')}
+                        (several, with commas between them: each seed runs in each of them)
   --draw N              only what draws up to N knew: a seed stays the run it was (default: ${NEWEST_DRAW})
   --shrink FILE         with --seed: write the smallest scenario that still fails to a new file
   --replay FILE         run such a scenario
@@ -28,6 +29,8 @@ interface Run {
   readonly profile: ProfileName
   readonly draw: Draw
 }
+
+const isProfile = (name: string): name is ProfileName => PROFILES.some(profile => profile === name)
 
 function main(): number {
   const { values } = parseArgs({
@@ -49,12 +52,11 @@ function main(): number {
   const from = Number(values.seed ?? values.from)
   const seeds = values.seed === undefined ? Number(values.seeds) : 1
   const seconds = values['virtual-seconds']
-  const profile = values.profile as ProfileName
-  const known = PROFILES.includes(profile)
+  const profiles = values.profile.split(',')
   const draw = DRAWS.find(one => String(one) === values.draw)
   if (
     values.help ||
-    !known ||
+    !profiles.every(isProfile) ||
     draw === undefined ||
     !Number.isSafeInteger(from) ||
     !Number.isSafeInteger(seeds) ||
@@ -66,6 +68,8 @@ function main(): number {
   const length = seconds === undefined ? {} : { virtualSeconds: Number(seconds) }
   if (values.shrink !== undefined) {
     if (values.seed === undefined) throw new UsageError('--shrink needs a failing seed: add --seed S')
+    const [profile, ...others] = profiles
+    if (profile === undefined || others.length > 0) throw new UsageError('--shrink takes one profile')
     shrinkToFile(from, { profile, draw, ...length }, values.shrink)
     return 0
   }
@@ -76,7 +80,9 @@ function main(): number {
   }
   const runs: readonly Run[] = values.kept
     ? REGRESS_SEEDS
-    : Array.from({ length: seeds }, (_, i) => ({ seed: from + i, profile, draw }))
+    : Array.from({ length: seeds }, (_, i) => from + i).flatMap(seed =>
+        profiles.map(profile => ({ seed, profile, draw })),
+      )
   for (const run of runs) {
     const report = runSeed(run.seed, { profile: run.profile, draw: run.draw, ...length })
     totals.add(report, flagsOf(run, seconds), values.verbose)

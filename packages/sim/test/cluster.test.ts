@@ -50,6 +50,7 @@ t.test('one seed is one run: two processes do the same, event by event', async t
 
 t.test('the command says what it cannot do', async t => {
   t.equal(simulate('--profile', 'none').status, 2)
+  t.equal(simulate('--profile', 'shards,none').status, 2)
   t.equal(simulate('--seeds', 'x').status, 2)
   t.equal(simulate('--help').status, 0)
 })

@@ -17,6 +17,13 @@ const KILL_MS = 25 * 60_000
 /** A process that the test has left behind may keep its output open. */
 const OUTPUT_MS = 5_000
 
+/**
+ * Node.js reads extra certificates at every start, which takes longer than the start itself, and the tests start thousands of
+ * processes. Only npm needs them, to reach its registry: the test that runs it finds them under the other name.
+ */
+const { NODE_EXTRA_CA_CERTS: KVORUM_TEST_REGISTRY_CERTS, ...inherited } = process.env
+const env = { KVORUM_TEST_REGISTRY_CERTS, ...inherited, TAP: '1', TAP_TIMEOUT: String(TIMEOUT_SECONDS) }
+
 /** A file passes if it ends with status 0, and its totals name some checks and no failure. */
 export async function runFile(file: string): Promise<FileResult> {
   const begun = performance.now()
@@ -37,7 +44,7 @@ export async function runFile(file: string): Promise<FileResult> {
 async function outputOf(file: string): Promise<{ status: number | string; output: string }> {
   const child = spawn(process.execPath, [file], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, TAP: '1', TAP_TIMEOUT: String(TIMEOUT_SECONDS) },
+    env,
     timeout: KILL_MS,
     killSignal: 'SIGKILL',
   })

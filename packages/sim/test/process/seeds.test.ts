@@ -23,31 +23,16 @@ t.setTimeout(1_200_000)
 
 // cluster.test.ts runs swarm, bitRot and rowRot, and `sim --kept` many more with shards.
 t.test('seeds of the other profiles', async t => {
+  // Few processes, as each spends longer on compiling the code than on a seed.
   const runs = [
-    ['elections', 2],
-    ['powerLoss', 2],
-    ['fullDisks', 2],
-    ['partitions', 2],
-    ['members', 2],
-    ['upkeep', 2],
-    ['shards', 1],
-    ['moves', 1],
-    ['sessions', 1],
-    ['shardClocks', 1],
-    ['shardUpgrades', 1],
-    ['shardDisks', 1],
-    ['overload', 1],
-    ['merges', 1],
-    ['pairs', 1],
-    ['expiries', 1],
+    [2, 'elections,powerLoss,fullDisks,partitions,members,upkeep'],
+    [1, 'shards,moves,sessions,shardClocks,shardUpgrades,shardDisks,overload,merges,pairs,expiries'],
   ] as const
-  for (const [profile, seeds] of runs) {
-    const { status, lines } = sim('--profile', profile, '--seeds', String(seeds), '--from', '1')
-    t.equal(status, 0, `${profile}: ${lines.join('\n')}`)
-    t.match(
-      lines.at(-1),
-      new RegExp(`^sim: ${seeds} seeds, ${seeds} passed, 0 failed, .*trace [0-9a-f]{16}$`),
-    )
+  for (const [seeds, profiles] of runs) {
+    const { status, lines } = sim('--profile', profiles, '--seeds', String(seeds), '--from', '1')
+    const all = seeds * profiles.split(',').length
+    t.equal(status, 0, lines.join('\n'))
+    t.match(lines.at(-1), new RegExp(`^sim: ${all} seeds, ${all} passed, 0 failed, .*trace [0-9a-f]{16}$`))
   }
 })
 
