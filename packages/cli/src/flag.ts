@@ -97,9 +97,9 @@ export const duration = (help: string, fallback: number): Flag<number> => ({
   fallback,
   parse: text => {
     if (text === '0') return accepted(0)
-    if (!/^([0-9]+(\.[0-9]+)?([nuµm]?s|m|h))+$/.test(text))
+    if (!/^([0-9]+(\.[0-9]+)?([nu\u00b5m]?s|m|h))+$/.test(text))
       return rejected('must be a duration such as 5s or 250ms', FAILED)
-    const parts = [...text.matchAll(/([0-9.]+)([nuµm]?s|m|h)/g)]
+    const parts = [...text.matchAll(/([0-9.]+)([nu\u00b5m]?s|m|h)/g)]
     return accepted(parts.reduce((sum, [, size, unit]) => sum + Number(size) * MILLISECONDS[unit!]!, 0))
   },
 })

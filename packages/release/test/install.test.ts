@@ -1,4 +1,5 @@
-import { readdirSync, writeFileSync } from 'node:fs'
+import { isAscii } from 'node:buffer'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { emptyFolder, ROOT, run, useInstalled } from './installed.js'
@@ -18,6 +19,11 @@ t.test('packed, and installed into an empty folder', async t => {
   t.notMatch(there.join('\n'), /\.ts$(?<!\.d\.ts)|\b(src|test)\b/m, 'neither sources nor tests')
   for (const name of ['README.md', 'LICENSE', 'dist/LICENSES', 'dist/client.d.ts'])
     t.ok(there.includes(name), name)
+  for (const name of there.filter(file => file.endsWith('.cjs')))
+    t.ok(
+      isAscii(readFileSync(join(folder, 'node_modules/kvorum', name))),
+      `${name} is ASCII, which takes half the memory`,
+    )
   writeFileSync(join(folder, 'odd.yaml'), 'name: n\nnonsense: 1\n')
   const odd = await run(
     folder,

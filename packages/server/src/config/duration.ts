@@ -10,7 +10,8 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
 }
-const AMOUNT = String.raw`([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h)`
+/** The two signs for micro are escaped: one such character in the bundle makes Node.js keep all of it in two bytes each. */
+const AMOUNT = String.raw`([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)`
 const WHOLE = new RegExp(`^\\+?(${AMOUNT})+$`)
 const PARTS = new RegExp(AMOUNT, 'g')
 
