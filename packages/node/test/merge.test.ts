@@ -19,7 +19,7 @@ import { DEFAULT_BALANCE } from '@kvorum/node'
 import { merge, metaOf, reshape, split, startsAt, untilShards, valuesAt } from './merges.js'
 import type { MiniCluster, MiniNode, MiniOptions } from './miniCluster.js'
 import { ALL, get, pairs, put, reply } from './requests.js'
-import { heldLocks, revisionOf, threeShards } from './threeShards.js'
+import { heldLocks, revisionOf, threeShards, write as writeOf } from './threeShards.js'
 
 const LEASE = leaseId(7n)
 const BALANCE = {
@@ -106,12 +106,7 @@ function putIn(session: SessionId, sequence: number, key: string): ClientRequest
   }
 }
 
-function putsIn(
-  session: SessionId,
-  sequence: number,
-  keys: readonly string[],
-  acknowledgedBelow = 1,
-): ClientRequest {
+function putsOf(keys: readonly string[]): Op {
   const plain = {
     value: utf8('once'),
     lease: NO_LEASE,
@@ -120,7 +115,16 @@ function putsIn(
     ignoreLease: false,
   }
   const success = keys.map((key): Op => ({ kind: 'put', key: utf8(key), ...plain }))
-  const op: Op = { kind: 'txn', compares: [], success, failure: [] }
+  return { kind: 'txn', compares: [], success, failure: [] }
+}
+
+function putsIn(
+  session: SessionId,
+  sequence: number,
+  keys: readonly string[],
+  acknowledgedBelow = 1,
+): ClientRequest {
+  const op = putsOf(keys)
   const header = { ...NO_HEADER, session: { session, sequence, acknowledgedBelow } }
   return { kind: 'write', ranges: rangesOf(op), command: encodeShardCommand({ kind: 'write', op }, header) }
 }
@@ -158,6 +162,22 @@ t.test('Writes behind the freeze that never commit go to the merged shard', asyn
     [],
   )
   t.match(reply(cluster.ask(node, get(pointRange(utf8('y'))))), { op: { kvs: [{ version: sent.length }] } })
+})
+
+t.test('A transaction whose first shard is absorbed leaves no locks in the other', async t => {
+  const { cluster, node } = started()
+  reshape(cluster, split('s'), 4)
+  const sent: [MiniNode, number][] = []
+  node.request(merge(2, 3))
+  while (cluster.nodes.some(each => startsAt(each).length === 4)) {
+    for (const each of cluster.nodes)
+      sent.push([each, each.request(writeOf(putsOf([`q${sent.length}`, `x${sent.length}`])))])
+    cluster.run(3)
+  }
+  // Less than a shard waits before it asks about its locks.
+  cluster.run(900)
+  t.equal(heldLocks(cluster), 0)
+  t.equal(sent.filter(([asked, id]) => asked.results.get(id)?.ok === true).length, sent.length)
 })
 
 t.test('A write over two shards is not repeated when it is sent again after their merge', async t => {

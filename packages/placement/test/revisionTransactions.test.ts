@@ -183,6 +183,14 @@ t.test('a coordinator gives way, and takes an orphan’s record for its own', as
   const late = revisionArrived(voted(), 7).coordinator
   t.match(recordArrived(late, abort, []).orders, [{ kind: 'answer', outcome: abort }, { kind: 'end' }])
   t.match(recordArrived(late, null, []), { coordinator: { phase: { kind: 'over' } }, orders: [] })
+  t.match(
+    recordArrived(voteArrived(begun().coordinator, A, { kind: 'moved' }).coordinator, null, []).orders,
+    [
+      { kind: 'answer', outcome: abort },
+      { kind: 'end', group: B, outcome: abort },
+    ],
+    'its own abort needs no record',
+  )
 })
 
 t.test('leases are attached to together, and ended alone', async t => {

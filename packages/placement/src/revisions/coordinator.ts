@@ -121,16 +121,19 @@ function decide(coordinator: Coordinator, outcome: TransactionOutcome): Step {
 }
 
 /**
- * The primary has applied a record, ours or an orphan's. That one counts. `outcome` null: the transaction is so long
- * over that the primary has forgotten it, and every participant knows.
+ * The primary has applied a record, ours or an orphan's. That one counts. `recorded` null: the transaction is so long
+ * over that the primary has forgotten it, or the primary was absorbed. An abort of our own stands all the same, for nobody
+ * else commits. Unless the others are told of it, they keep their locks until they ask.
  */
 export function recordArrived(
   coordinator: Coordinator,
-  outcome: TransactionOutcome | null,
+  recorded: TransactionOutcome | null,
   heirs: readonly GroupId[],
 ): Step {
-  if (coordinator.phase.kind === 'ending' || coordinator.phase.kind === 'over')
-    return { coordinator, orders: [] }
+  const { phase } = coordinator
+  if (phase.kind === 'ending' || phase.kind === 'over') return { coordinator, orders: [] }
+  const outcome =
+    recorded ?? (phase.kind === 'deciding' && phase.outcome.kind === 'abort' ? phase.outcome : null)
   if (outcome === null) return { coordinator: { ...coordinator, phase: { kind: 'over' } }, orders: [] }
   const others = coordinator.participants.filter(group => group !== coordinator.primary)
   const waiting = [...others, ...heirs]
