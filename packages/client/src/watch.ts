@@ -243,8 +243,12 @@ function cancelError(response: pb.WatchResponse): KvorumError {
   const [, status] = /code = (\w+) desc = /.exec(reason) ?? []
   const code: KvorumErrorCode =
     status === 'PermissionDenied' ? 'ERR_KV_PERMISSION_DENIED' : 'ERR_KV_WATCH_CANCELED'
-  return new KvorumError(code, reason === '' ? 'the server canceled the watch' : reason)
+  const text = reason === '' ? 'the server canceled the watch' : reason
+  return new KvorumError(code, text, { retryable: reason === NO_DATA })
 }
+
+/** What a member says that cannot serve the shards of a watch at the moment. Another one can, or it can later. */
+const NO_DATA = 'etcdserver: no leader'
 
 const tokenRefused = (reason: string): KvorumError =>
   new KvorumError('ERR_KV_AUTH_TOKEN_INVALID', reason, { retryable: true })

@@ -224,6 +224,26 @@ t.test('what a server cancels, ends with a typed error', async t => {
   t.match(await rejection(refused.started), { code: 'ERR_KV_PERMISSION_DENIED' })
 })
 
+t.test('a watch goes on after a member without the data has canceled it', async t => {
+  const server = await FakeServer.start(t)
+  const starts: number[] = []
+  server.duplex(WATCH, stream => {
+    stream.on('data', ({ create_request: create }: pb.WatchRequest) => {
+      const revision = create?.start_revision ?? 0
+      starts.push(revision)
+      stream.write({ header: headerAt(9), created: true })
+      stream.write({ header: headerAt(9), events: [put('k', revision)] })
+      if (starts.length === 1)
+        stream.write({ header: headerAt(0), canceled: true, cancel_reason: 'etcdserver: no leader' })
+    })
+  })
+  const db = await clientOf(t, [server], { clock: new HastyClock() })
+  const batches = db.watch('k', { from: 4 }).batches()
+  t.match(await batches.next(), { value: { revision: 4 } })
+  t.match(await batches.next(), { value: { revision: 5 } })
+  t.strictSame(starts, [4, 5])
+})
+
 t.test('a watch goes on with a new token where the server no longer knows the old one', async t => {
   const server = await FakeServer.start(t)
   let valid = 'first'

@@ -186,7 +186,7 @@ export const LIMITS = {
   compactionMsMax: 3_600_000,
   /** The same for a check at the start, which keeps clients waiting: at first, and twice as long each time it passes. */
   startHashMs: 5_000,
-  /** Milliseconds that somebody waits for all shards here to be where they have to be: a snapshot file, a watch. */
+  /** Milliseconds that a snapshot file waits for all shards here to be where they have to be. */
   standMsMax: 30_000,
   /** Revisions that are remembered with their times for automatic compaction; for longer times they lie further apart. */
   compactionNotesMax: 20_000,

@@ -101,7 +101,7 @@ function operationCounters({ operations, hub, groups }: NodeState): Record<strin
       ...hub.shards.values(),
       ...hub.merged.values(),
       ...hub.remote.hubs.values(),
-      ...hub.stranded.map(one => one.hub),
+      ...hub.stranded,
     ].reduce((sum, { behind }) => sum + behind.size, 0),
   }
 }

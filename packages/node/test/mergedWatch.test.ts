@@ -11,7 +11,7 @@ import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
 import t from 'tap'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { ALL, put } from './requests.js'
-import { isCreated, seen, watch } from './watching.js'
+import { isCreated, seen, told, watch } from './watching.js'
 
 /** Watches over several shards whose revisions the oracle gives. */
 
@@ -197,6 +197,30 @@ t.test('events that do not fit in memory, slow clients and a snapshot leave noth
   )
   t.equal(new Set(revisions).size, revisions.length)
   t.ok(node.state.counters.snapshotsInstalled > 0, 'by snapshots')
+})
+
+t.test('a watch waits for the snapshots of its shards, however long they take', async t => {
+  const cluster = sharded({ limits: { snapshotEntries: 20, catchUpEntries: 5, flushAfterMs: 5 } })
+  const node = cluster.nodes[1]!
+  const others = cluster.nodes.filter(other => other !== node)
+  watch(node, 1)
+  cluster.until(() => isCreated(node, 1))
+  for (const { id } of others) cluster.cut.add(`${id}>${node.id}`).add(`${node.id}>${id}`)
+  cluster.until(() => [0, ...GROUPS].every(group => otherLeader(cluster, node, group) !== undefined))
+  for (let round = 0; round < 15; round++)
+    for (const key of KEYS) cluster.ask(others[0]!, put(key, `s${round}`))
+  // The snapshot of the first shard takes the watch off its hub, and that of the last one keeps it from a new one.
+  cluster.isLost = parcel => parcel.kind === 'snapshotPull' && parcel.group === GROUPS.at(-1)
+  cluster.cut.clear()
+  cluster.until(() => node.state.hub.stranded.length > 0)
+  cluster.run(45_000)
+  t.strictSame(
+    told(node, 1).map(({ kind }) => kind),
+    ['created'],
+  )
+  cluster.isLost = () => false
+  cluster.until(() => seen(node, 1).length >= 15 * KEYS.length, 60_000)
+  t.equal(new Set(seen(node, 1)).size, 15 * KEYS.length)
 })
 
 const otherLeader = (cluster: MiniCluster, than: MiniNode, group: number): MiniNode | undefined =>

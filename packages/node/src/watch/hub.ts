@@ -41,7 +41,7 @@ export interface Hub {
   readonly asking: Asking
   readonly remote: RemoteWatches
   /** Hubs whose watchers have to find another; they are all behind. */
-  stranded: { readonly hub: ShardHub; readonly since: Millis }[]
+  stranded: ShardHub[]
 }
 
 /**

@@ -1,4 +1,3 @@
-import { LIMITS } from '@kvorum/model'
 import type { Turn } from '../state/state.js'
 import { addBehind, removeWatcher, syncedWatchers, toldBy, type ShardHub, type Watcher } from './hub.js'
 import { headerAt, respond } from './publish.js'
@@ -7,7 +6,7 @@ import { groupsFor, hasNoState, hubFor } from './scope.js'
 /**
  * Watchers of a hub that is about other shards than there are now, because a replica was replaced by a snapshot from
  * behind a split, has left this node or come to it, or because a shard elsewhere was split. They go on, from what they were told last, at the hub of the right shards, as
- * soon as these are here.
+ * soon as these are here. That may take as long as the snapshots of a large store; a watch that is canceled ends for good.
  */
 export function strand(turn: Turn, name: string, hub: ShardHub): void {
   const told = toldBy(hub)
@@ -17,26 +16,24 @@ export function strand(turn: Turn, name: string, hub: ShardHub): void {
   }
   if (hub.remote === null) turn.state.hub.merged.delete(name)
   else turn.state.hub.remote.hubs.delete(name)
-  turn.state.hub.stranded.push({ hub, since: turn.now })
+  turn.state.hub.stranded.push(hub)
 }
 
 export function placeStranded(turn: Turn): void {
   const { hub } = turn.state
-  for (const { hub: old, since } of hub.stranded) {
-    const isOver = turn.now - since > LIMITS.standMsMax
-    for (const watcher of [...old.behind]) place(turn, watcher, isOver)
-  }
-  hub.stranded = hub.stranded.filter(({ hub: old }) => old.behind.size > 0)
+  for (const old of hub.stranded)
+    for (const watcher of [...old.behind]) if (!hasNoState(turn, watcher.range)) place(turn, watcher)
+  hub.stranded = hub.stranded.filter(old => old.behind.size > 0)
 }
 
-function place(turn: Turn, watcher: Watcher, isOver: boolean): void {
-  const isHere = !hasNoState(turn, watcher.range)
-  const found = isHere ? hubFor(turn, groupsFor(turn, watcher.range)) : null
+/** There is no hub only where a replica is quarantined. */
+function place(turn: Turn, watcher: Watcher): void {
+  const found = hubFor(turn, groupsFor(turn, watcher.range))
   if (found !== null) {
     watcher.shard.behind.delete(watcher)
     watcher.shard = found
     addBehind(watcher)
-  } else if (isHere || isOver) {
+  } else {
     removeWatcher(watcher)
     const header = headerAt(turn, watcher.shard.groups[0], 0)
     const { id, stream } = watcher

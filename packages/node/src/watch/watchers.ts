@@ -236,7 +236,7 @@ export function leaveWatchers(turn: Turn, { id }: Group): void {
   const { hub } = turn.state
   const dense = hub.shards.get(id)
   if (dense === undefined || isUnused(dense)) return
-  hub.stranded.push({ hub: dense, since: turn.now })
+  hub.stranded.push(dense)
   hub.shards.set(id, createShardHub([id], 0))
 }
 
