@@ -331,7 +331,8 @@ function absorbedAnswers(context: Context, world: World, t: number, m: number, e
     if (message.kind === 'forget') return taken
     if (message.kind === 'end' && op.coordinator === null)
       return tellFinisher(taken, t, group, [], message.outcome)
-    return tellCoordinator(context, taken, t, (rules, coordinator) => {
+    const isAbort = message.kind === 'decide' && message.outcome.kind === 'abort'
+    return tellCoordinator(context, isAbort ? withoutRecord(taken, t) : taken, t, (rules, coordinator) => {
       if (message.kind === 'prepare') return rules.giveUp(coordinator)
       return message.kind === 'end'
         ? rules.endArrived(coordinator, group, [])
@@ -341,16 +342,13 @@ function absorbedAnswers(context: Context, world: World, t: number, m: number, e
 }
 
 /** A primary that is gone has no record and never writes one: a transaction that was not decided is aborted. */
-function toldNoRecord(context: Context, world: World, t: number, asker: GroupId): World {
+function withoutRecord(world: World, t: number): World {
   const op = world.transactions[t]!
-  return tellAsker(
-    context,
-    setOp(world, t, { ...op, decision: op.decision ?? { kind: 'abort' } }),
-    t,
-    asker,
-    null,
-  )
+  return setOp(world, t, { ...op, decision: op.decision ?? { kind: 'abort' } })
 }
+
+const toldNoRecord = (context: Context, world: World, t: number, asker: GroupId): World =>
+  tellAsker(context, withoutRecord(world, t), t, asker, null)
 
 function proposeEnd(
   context: Context,
