@@ -66,6 +66,11 @@ const LOADS: readonly Load[] = [
     side: 'sharded',
     requests: seed => pairTransactions(pairs(1), seed),
   },
+  {
+    title: `txn of two puts, all in the same two of ${SHARDS} shards`,
+    side: 'sharded',
+    requests: seed => pairTransactions(pairs(1).slice(0, 1), seed),
+  },
 ]
 
 interface Measured {

@@ -14,6 +14,7 @@ export { CorruptRecordError } from './rows/corrupt.js'
 export {
   createOverlay,
   type Overlay,
+  keysSnapshot,
   overlayBytes,
   overlayDrop,
   overlayFreeze,

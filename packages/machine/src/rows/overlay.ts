@@ -154,6 +154,11 @@ export function layersGet(layers: readonly LayerView[], key: Uint8Array): Uint8A
 /** Cheap: layers only grow, so that their sizes say what is seen. */
 export function overlaySnapshot(overlay: Overlay): OverlaySnapshot {
   putLateRows(overlay)
+  return keysSnapshot(overlay)
+}
+
+/** For rows of keys, versions and attachments only. None of those is late, so the late rows stay unwritten. */
+export function keysSnapshot(overlay: Overlay): OverlaySnapshot {
   if (overlay.snapshot !== null) return overlay.snapshot
   const layers = overlay.frozen.map(({ layer }) => ({ layer, size: layer.size })).reverse()
   const { active, activeId } = overlay

@@ -1,5 +1,6 @@
 import { type Checksum, checksumOf, MalformedError } from '@kvorum/model'
 import { CorruptRecordError } from './corrupt.js'
+import { checksumOfPieces } from './piecesChecksum.js'
 
 /**
  * Every row value starts with a CRC-32 over the row's key and everything behind the CRC, then a format. The key
@@ -56,24 +57,11 @@ export function sealedRow(
   return { crc: sealRow(checksum, rowKey, row), value: row }
 }
 
-/** Small pieces are gathered here, as each call of the checksum costs as much as a kilobyte. */
-const gathered = Buffer.alloc(32 * 1024)
+const FORMAT_BYTE = Uint8Array.of(ROW_FORMAT)
 
 /** The CRC that `sealedRow` would give a body of these pieces. */
-export function crcOfPieces(checksum: Checksum, rowKey: Uint8Array, pieces: readonly Uint8Array[]): number {
-  let crc = checksum(rowKey)
-  let length = gathered.writeUInt8(ROW_FORMAT)
-  for (const piece of pieces) {
-    if (length + piece.length <= gathered.length) {
-      gathered.set(piece, length)
-      length += piece.length
-    } else {
-      crc = checksum(piece, checksum(gathered.subarray(0, length), crc))
-      length = 0
-    }
-  }
-  return checksum(gathered.subarray(0, length), crc)
-}
+export const crcOfPieces = (checksum: Checksum, rowKey: Uint8Array, pieces: readonly Uint8Array[]): number =>
+  checksumOfPieces(checksum, [rowKey, FORMAT_BYTE, ...pieces])
 
 export function openRow(checksum: Checksum, rowKey: Uint8Array, row: Uint8Array): Uint8Array {
   checkSeal(checksum, rowKey, row)

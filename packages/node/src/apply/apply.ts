@@ -12,9 +12,9 @@ import {
 import {
   overlayBytes,
   overlayPut,
-  overlaySnapshot,
   isLong,
   keepRows,
+  keysSnapshot,
   notInMemory,
   prefetch,
   prefetchPut,
@@ -152,7 +152,7 @@ function fetchBatch(turn: Turn, group: Group): void {
     applyBatch(turn, group)
     return
   }
-  const snapshot = overlaySnapshot(overlay)
+  const snapshot = keysSnapshot(overlay)
   if (need.scans.length > 1) applying.scannedAt = turn.state.nextId
   applying.waiting = true
   runTask(

@@ -100,7 +100,11 @@ const prepareIn = (request: ClientRequest): TransactionPrepare | null => {
 /** What was prepared here waits for nobody any more, in no shard: its end is about to be proposed. */
 export function endProposed({ stamping, machine }: Group, id: TransactionId): void {
   const { transactions } = machine.revisions
-  stamping.ending = [...stamping.ending, id].filter(other => isPrepared(transactions, other))
+  if (!isPrepared(transactions, id)) return
+  stamping.ending = [...stamping.ending, id]
+  // Those that are over do no harm, and looking for them costs a search for each.
+  if (stamping.ending.length > 2 * transactions.prepared.length)
+    stamping.ending = stamping.ending.filter(other => isPrepared(transactions, other))
 }
 
 /** What is read and written by puts that have waited for locks, and wait for nobody any more. */
@@ -111,13 +115,14 @@ export function firstInLine({ revisions, stamping, machine }: Group): readonly K
   const isNext = ({ ranges, behind = [] }: QueuedWrite): boolean =>
     locksOn(transactions, ranges).every(({ id }) => isEnding(id)) &&
     behind.every(id => isEnding(id) || !isPrepared(transactions, id))
+  const hasWaited = ({ write }: Pick<QueuedWrite, 'write'>): boolean => {
+    const call = stamping.writes.get(write)
+    return call !== undefined && call.metLock && !call.done
+  }
   const onTheirWay = [...revisions.asks.flatMap(({ writes }) => writes), ...revisions.pending]
-  return [...onTheirWay, ...revisions.queued.filter(isNext)]
-    .filter(({ write }) => {
-      const call = stamping.writes.get(write)
-      return call !== undefined && call.metLock && !call.done
-    })
-    .flatMap(({ ranges }) => ranges)
+  return [...onTheirWay.filter(hasWaited), ...revisions.queued.filter(hasWaited).filter(isNext)].flatMap(
+    ({ ranges }) => ranges,
+  )
 }
 
 /** Whether the leader is ready for a command of a transaction, and no put comes first. */

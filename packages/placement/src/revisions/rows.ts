@@ -14,6 +14,7 @@ import {
   writePrepare,
 } from '@kvorum/model'
 import { DENSE, type RevisionMode } from './denseSwitch.js'
+import { addList } from './listPieces.js'
 import { NO_TRANSACTIONS, type Transactions } from './transactions.js'
 
 /** What a shard's replicas remember of revisions: one row of the state store. */
@@ -42,7 +43,7 @@ const FROZEN_FORMAT = 2
 export const encodeRevisions = (revisions: ShardRevisions): Uint8Array =>
   Buffer.concat(revisionsPieces(revisions))
 
-/** The same bytes, not joined. */
+/** The same bytes, not joined. Every entry of a transaction changes the row, and most of its pieces stay the same. */
 export function revisionsPieces(revisions: ShardRevisions): Uint8Array[] {
   const { mode, transactions } = revisions
   const { prepared, records, ended } = transactions
@@ -61,29 +62,6 @@ export function revisionsPieces(revisions: ShardRevisions): Uint8Array[] {
     for (const { sequence, heirs } of sequences) writeGroups(to.varint(sequence), heirs)
   })
   return pieces
-}
-
-/** Every entry of a transaction changes one or two items of the row. Items are immutable. */
-const encoded = new WeakMap<object, Uint8Array>()
-
-const encodeCount = (count: number): Uint8Array => new ByteWriter(8).varint(count).finish()
-const SMALL_COUNTS = Array.from({ length: 128 }, (_, count) => Uint8Array.of(count))
-
-function addList<Item extends object>(
-  pieces: Uint8Array[],
-  items: readonly Item[],
-  write: (out: ByteWriter, item: Item) => unknown,
-): void {
-  pieces.push(SMALL_COUNTS[items.length] ?? encodeCount(items.length))
-  for (const item of items) {
-    let bytes = encoded.get(item)
-    if (bytes === undefined) {
-      const out = new ByteWriter()
-      write(out, item)
-      encoded.set(item, (bytes = out.finish()))
-    }
-    pieces.push(bytes)
-  }
 }
 
 export function decodeRevisions(bytes: Uint8Array): ShardRevisions {

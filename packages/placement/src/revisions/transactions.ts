@@ -57,7 +57,7 @@ export interface EndedOfCoordinator {
 export const NO_TRANSACTIONS: Transactions = { prepared: [], records: [], ended: [] }
 
 export const sameTransaction = (a: TransactionId, b: TransactionId): boolean =>
-  a.coordinator === b.coordinator && a.sequence === b.sequence
+  a.sequence === b.sequence && a.coordinator === b.coordinator
 
 const preparedOf = (state: Transactions, id: TransactionId): Prepared | undefined =>
   state.prepared.find(prepared => sameTransaction(prepared.id, id))
@@ -109,8 +109,10 @@ export const locksOnSequence = (state: Transactions, tag: SessionTag): readonly 
     return other?.session === tag.session && other.sequence === tag.sequence
   })
 
-export const overlapAny = (some: readonly KeyRange[], others: readonly KeyRange[]): boolean =>
-  some.some(a => others.some(b => rangesOverlap(a, b)))
+export function overlapAny(some: readonly KeyRange[], others: readonly KeyRange[]): boolean {
+  for (const a of some) for (const b of others) if (rangesOverlap(a, b)) return true
+  return false
+}
 
 export type Vote =
   /** Locked; the transaction's revision will be above `after`. */
