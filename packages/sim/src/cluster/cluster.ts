@@ -1,4 +1,11 @@
-import { META_GROUP, NEXT_LEVEL, type GroupId, type JoinAnswer, type JoinRequest } from '@kvorum/model'
+import {
+  META_GROUP,
+  NEXT_LEVEL,
+  type GroupId,
+  type JoinAnswer,
+  type JoinRequest,
+  type KeyRange,
+} from '@kvorum/model'
 import type { BalanceOptions } from '@kvorum/node'
 import { silenceAfter } from '@kvorum/peer'
 import { Recorder } from '../check/history.js'
@@ -76,6 +83,8 @@ export class Cluster {
   readonly histories = new Map<Area, Recorder<KvRequest, KvResult>>()
   readonly lists = new Map<Area, Recorder<ListTxn, ListResult>>()
   readonly world: World
+  /** What happens to the keys of a write whose answer was lost, before it is sent again. */
+  beforeResend = (_keys: readonly KeyRange[], send: () => void): void => send()
   #clients = 0
   #connections = 0
 

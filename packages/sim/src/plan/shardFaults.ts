@@ -112,12 +112,12 @@ export const withPairs: ShardFaults = (base, random) => {
   }
 }
 
-/** Shards are split and merged between two sendings of one write. */
+/** Shards are split and merged between two sendings of one write. Merges at random are few, so that those get their turn. */
 export const withResends: ShardFaults = (base, random) => {
   const { cluster, workload, faults } = lighten(base, random)
   return {
     ...base,
-    cluster: { ...cluster, splitEvery: SECOND, mergeEvery: SECOND / 2 },
+    cluster: { ...cluster, dataGroups: random.int(3, 5), splitEvery: SECOND, mergeEvery: 4 * SECOND },
     workload: {
       ...workload,
       kinds: ['sessions'],

@@ -104,7 +104,9 @@ export class Client {
       sendings++
       this.ask(request, outcome => {
         if (sendings === 1 && outcome.kind === 'ok' && this.#losesAnswer()) {
-          this.cluster.schedule.after(this.random.int(MILLISECOND, LOST_ANSWER_AFTER_MAX), 'sendAgain', send)
+          this.cluster.schedule.after(this.random.int(MILLISECOND, LOST_ANSWER_AFTER_MAX), 'sendAgain', () =>
+            this.cluster.beforeResend(request.kind === 'write' ? request.ranges : [], send),
+          )
           return
         }
         const doubtful =

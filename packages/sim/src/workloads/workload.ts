@@ -165,11 +165,20 @@ export class Workload {
   #sessionWrite(random: Random): KvRequest & { kind: 'write' } {
     const { cluster, workload } = this.#cluster.plan.swarm
     const isAnywhere = cluster.oracle && workload.sessionsAcross
+    if (isAnywhere && workload.losesAnswers === true && random.chance(0.5)) return this.#nearPuts(random)
     if (isAnywhere && random.chance(0.4)) return this.#writeAcross(random)
     const group = isAnywhere ? random.pick(this.#cluster.areas) : this.#cluster.areas[0]!
     const key = this.#key(random, group)
     if (random.chance(0.6)) return { kind: 'write', op: put(key, this.#value(random)) }
     return { kind: 'write', op: this.#swap(random, group, key) }
+  }
+
+  /** In the last two areas: few merges bring them into one shard that is not the home. */
+  #nearPuts(random: Random): KvRequest & { kind: 'write' } {
+    const success = this.#cluster.areas
+      .slice(-2)
+      .map(area => put(this.#key(random, area), this.#value(random)))
+    return { kind: 'write', op: { kind: 'txn', compares: [], success, failure: [] } }
   }
 
   /** Compare and set on what is known to be there, so that it succeeds now and then. */
