@@ -59,7 +59,7 @@ export function doDuties(turn: Turn): void {
   leaveElections(turn)
   const removed = isRemoved(state)
   const successor = successorOf(state)
-  const share = nextShare(state)
+  const share = groupsInTurn(state)
   let elections = 0
   for (const group of state.groups.values()) {
     if (elections < LIMITS.electionsPerTurnMax && openElection(turn, group)) elections++
@@ -110,16 +110,20 @@ export function doDuties(turn: Turn): void {
   followMetaLeader(turn, meta)
 }
 
+/** Those that get the duties which can wait. */
+function groupsInTurn(state: NodeState): ReadonlySet<Group> {
+  const groups = [...state.groups.values()]
+  return new Set(isCrowded(state) ? nextShare(state.duties, groups) : groups)
+}
+
 /** Of many groups each comes so many heartbeats after the last time for what has no hurry. */
 const SHARES = 10
 
-function nextShare(state: NodeState): ReadonlySet<Group> {
-  const groups = [...state.groups.values()]
-  if (!isCrowded(state)) return new Set(groups)
-  const size = Math.ceil(groups.length / SHARES)
-  const from = state.duties.share % groups.length
-  state.duties.share = from + size
-  return new Set(groups.slice(from, from + size))
+/** Every round begins with the first one, however far past the end the last share reached. */
+export function nextShare<Item>(duties: Duties, all: readonly Item[]): Item[] {
+  const from = duties.share < all.length ? duties.share : 0
+  duties.share = from + Math.ceil(all.length / SHARES)
+  return all.slice(from, duties.share)
 }
 
 /**

@@ -267,7 +267,7 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     profile: 'shards',
     draw: 9,
     found:
-      'a member could hash nothing: it asked one leader of more shards for all of them at once than that takes requests',
+      'a member could hash nothing: it asked one leader of more shards for all of them at once than that takes requests; and among 45 groups the meta group never had its turn to add a member',
   },
   {
     seed: 5001,
