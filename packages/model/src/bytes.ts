@@ -2,7 +2,7 @@
 
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
-const asBuffer = (bytes: Uint8Array): Buffer =>
+export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
 /** Up to here a loop is faster than a call of native code. */
@@ -52,3 +52,28 @@ export const fromKeyString = (text: string): Uint8Array => Buffer.from(text, 'la
 
 /** Bytes of our own, for data that must outlive the network buffer they arrived in. */
 export const copyBytes = (bytes: Uint8Array): Uint8Array => Buffer.from(bytes)
+
+/** Native code needs a view of the source first, which takes as long as a loop over this many bytes. */
+const LOOP_BYTES_MAX = 64
+
+/** Copies `source` from `start` up to `end`, and returns where that ends in `target`. It must fit, and not overlap. */
+export function copyInto(
+  target: Uint8Array,
+  at: number,
+  source: Uint8Array,
+  start: number,
+  end: number,
+): number {
+  const length = end - start
+  if (length > LOOP_BYTES_MAX)
+    target.set(new Uint8Array(source.buffer, source.byteOffset + start, length), at)
+  else for (let i = 0; i < length; i++) target[at + i] = source[start + i]!
+  return at + length
+}
+
+/** `copyBytes` for a part of them. */
+export function copyPart(source: Uint8Array, start: number, end: number): Buffer {
+  const copy = Buffer.allocUnsafe(end - start)
+  copyInto(copy, 0, source, start, end)
+  return copy
+}

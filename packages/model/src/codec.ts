@@ -1,4 +1,10 @@
 import { assert } from './assert.js'
+import { copyPart } from './bytes.js'
+
+const SCRATCH_BYTES = 2048
+const SPARES_MAX = 8
+/** Buffers of writers that have finished, for the next ones. */
+const spares: Buffer[] = []
 
 /**
  * The byte layout shared by everything we encode by hand: unsigned LEB128 varints (up to 2^53), fixed 64-bit
@@ -8,9 +14,12 @@ import { assert } from './assert.js'
 export class ByteWriter {
   #buffer: Buffer
   #length = 0
+  /** Borrowed until `finish`. */
+  #scratch: Buffer | null
 
-  constructor(capacity = 256) {
-    this.#buffer = Buffer.allocUnsafe(capacity)
+  constructor(capacity = 0) {
+    this.#scratch = capacity > SCRATCH_BYTES ? null : (spares.pop() ?? Buffer.allocUnsafe(SCRATCH_BYTES))
+    this.#buffer = this.#scratch ?? Buffer.allocUnsafe(capacity)
   }
 
   #room(bytes: number): void {
@@ -38,6 +47,7 @@ export class ByteWriter {
   }
 
   u64(value: bigint): this {
+    if (value === 0n) return this.u32(0).u32(0)
     this.#room(8)
     this.#length = this.#buffer.writeBigUInt64BE(BigInt.asUintN(64, value), this.#length)
     return this
@@ -83,7 +93,11 @@ export class ByteWriter {
 
   /** The bytes written so far, in a buffer of their own size. */
   finish(): Uint8Array {
-    return Buffer.from(this.#buffer.subarray(0, this.#length))
+    // The copy is full, so a writer that goes on moves to a new buffer.
+    this.#buffer = copyPart(this.#buffer, 0, this.#length)
+    if (this.#scratch !== null && spares.length < SPARES_MAX) spares.push(this.#scratch)
+    this.#scratch = null
+    return this.#buffer
   }
 }
 

@@ -1,5 +1,6 @@
 import { Packr } from 'msgpackr'
 import {
+  asBuffer,
   clusterId,
   groupId,
   incarnation,
@@ -65,7 +66,7 @@ export const encodePiece = ({ id, revision, term, total, from, bytes: part, way 
 
 /** The messages of one frame. Whatever is wrong with the bytes throws MalformedError. */
 export function decodeParcels(payload: Uint8Array): (Parcel | ReplyPiece)[] {
-  const scan = openScan(Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength))
+  const scan = openScan(asBuffer(payload))
   const parcels: (Parcel | ReplyPiece)[] = []
   let beats = 0
   for (let left = enterList(scan); left > 0; left--) {

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { LIMITS, MalformedError } from '@kvorum/model'
+import { asBuffer, checksumOf, LIMITS, MalformedError } from '@kvorum/model'
 import { decodeParcels, encodeParcel, encodePiece } from './codec.js'
 import { PlainWriter } from './plainWriter.js'
 import { PieceGatherer, type ReplyPiece } from './replyPieces.js'
@@ -85,9 +85,12 @@ function frameOf(messages: number, bytes: number): Uint8Array {
   frame[FRAME_HEADER_BYTES] = 0xdd
   frame.writeUInt32BE(messages, FRAME_HEADER_BYTES + 1)
   writer.moveTo(frame, FRAME_HEADER_BYTES + LIST_HEADER_BYTES, bytes)
-  frame.writeUInt32BE(crc32(frame.subarray(FRAME_HEADER_BYTES)), 6)
+  frame.writeUInt32BE(payloadChecksum(frame), 6)
   return frame
 }
+
+const payloadChecksum = (frame: Buffer): number =>
+  checksumOf(crc32, frame, FRAME_HEADER_BYTES, frame.length, 0)
 
 const GATHER_BYTES_MIN = 16 * 1024
 
@@ -114,12 +117,16 @@ export class FrameDecoder {
 
   /** Takes bytes as they arrive; returns the messages of every frame completed by them. */
   push(chunk: Uint8Array): Parcel[] {
-    let rest = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
+    let rest = asBuffer(chunk)
     const parcels: Parcel[] = []
     while (rest.length > 0) {
       const begun = this.#bytes > 0
       const total = begun ? frameBytes(this.#gathered, this.#bytes) : frameBytes(rest, rest.length)
-      if (!begun && total !== null && rest.length >= total) {
+      if (!begun && total === rest.length) {
+        append(parcels, rest, this.#pieces)
+        break
+      }
+      if (!begun && total !== null && rest.length > total) {
         append(parcels, rest.subarray(0, total), this.#pieces)
         rest = rest.subarray(total)
         continue
@@ -166,7 +173,7 @@ function frameBytes(head: Buffer, length: number): number | null {
 /** Not a spread: a frame can hold more messages than a call can have arguments. */
 function append(parcels: Parcel[], frame: Buffer, pieces: PieceGatherer): void {
   const payload = frame.subarray(FRAME_HEADER_BYTES)
-  if (crc32(payload) !== frame.readUInt32BE(6)) throw new MalformedError('frame checksum mismatch')
+  if (payloadChecksum(frame) !== frame.readUInt32BE(6)) throw new MalformedError('frame checksum mismatch')
   for (const parcel of decodeParcels(payload)) {
     const whole = parcel.kind === 'replyPiece' ? pieces.take(parcel) : parcel
     if (whole !== null) parcels.push(whole)

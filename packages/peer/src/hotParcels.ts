@@ -1,4 +1,5 @@
 import {
+  copyPart,
   groupId,
   replicaId,
   type ClientResult,
@@ -175,8 +176,9 @@ function readEntries(payload: Buffer, input: PlainReader, prevIndex: number): En
     input.skipBytes()
   }
   if (input.odd || items % ENTRY_ITEMS !== 0 || !Number.isSafeInteger(prevIndex + items)) return null
+  if (items === 0) return []
   // They outlive the buffer of the network. As they go together, one copy is enough for all.
-  const copied = new PlainReader(Buffer.from(payload.subarray(begin, input.at)), 0)
+  const copied = new PlainReader(copyPart(payload, begin, input.at), 0)
   const entries: Entry[] = []
   for (let index = prevIndex + 1; entries.length < items / ENTRY_ITEMS; index++) {
     const term = copied.number()
@@ -198,15 +200,15 @@ function readRequest(payload: Buffer, input: PlainReader): Parcel | null {
   for (let left = count; left > 0 && !input.odd; left--) input.skipBytes()
   input.skipBytes()
   if (input.odd) return null
-  const copied = new PlainReader(Buffer.from(payload.subarray(begin, input.at)), 0)
+  const again = new PlainReader(payload, begin)
   const ranges: KeyRange[] = []
-  for (let left = copied.list(); left > 0; left--) ranges.push(rangeFromWire(copied.bytes()))
-  return { kind: 'request', id, group, request: { kind: 'write', ranges, command: copied.bytes() } }
+  for (let left = again.list(); left > 0; left--) ranges.push(rangeFromWire(again.copy()))
+  return { kind: 'request', id, group, request: { kind: 'write', ranges, command: again.copy() } }
 }
 
 function readReply(input: PlainReader): Parcel | null {
   const id = input.number()
   if (input.list() !== 4 || !input.bool()) return null
   const header = { revision: input.number(), term: input.number() }
-  return { kind: 'reply', id, result: { ok: true, value: { header, body: Buffer.from(input.bytes()) } } }
+  return { kind: 'reply', id, result: { ok: true, value: { header, body: input.copy() } } }
 }

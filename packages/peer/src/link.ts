@@ -90,7 +90,7 @@ export class Link {
 
   #sendWhole(parcels: readonly Parcel[], unsent: readonly Parcel[], connected: boolean): void {
     const { frames, tooLarge } = encodeFrames(parcels)
-    const failed = [...tooLarge, ...unsent]
+    const failed = unsent.length === 0 ? tooLarge : [...tooLarge, ...unsent]
     const all = failed.length === 0 ? frames : [...frames, ...this.#excuses(failed)]
     if (all.length > 1) this.#socket?.cork()
     for (const frame of all) {

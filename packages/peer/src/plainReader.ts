@@ -1,3 +1,5 @@
+import { copyPart } from '@kvorum/model'
+
 /**
  * Reads msgpack values one behind the other, for those messages of which thousands arrive a second. What it does not expect
  * makes it `odd`, and from then on everything that it returned is without meaning: somebody else has to read the message.
@@ -47,6 +49,12 @@ export class PlainReader {
     return this.#bytes.subarray(from, this.at)
   }
 
+  /** A byte string that outlives the buffer. */
+  copy(): Buffer {
+    const from = this.at + this.skipBytes()
+    return copyPart(this.#bytes, Math.min(from, this.at), this.at)
+  }
+
   /** Goes behind a byte string and returns how many bytes its header has. */
   skipBytes(): number {
     const token = this.#token()
@@ -69,7 +77,9 @@ export class PlainReader {
     return value
   }
 
-  #has = (bytes: number): boolean => this.at + bytes <= this.#bytes.length
+  #has(bytes: number): boolean {
+    return this.at + bytes <= this.#bytes.length
+  }
 
   #isOdd(): 0 {
     this.odd = true

@@ -1,3 +1,5 @@
+import { copyInto } from '@kvorum/model'
+
 /**
  * Writes msgpack values one behind the other, byte for byte as the library does, for those messages of which thousands are sent
  * a second. Its memory is used again and again.
@@ -50,8 +52,8 @@ export class PlainWriter {
 
   /** Takes out the first bytes. */
   moveTo(target: Buffer, at: number, bytes: number): void {
-    this.#bytes.copy(target, at, 0, bytes)
-    this.#bytes.copyWithin(0, bytes, this.length)
+    copyInto(target, at, this.#bytes, 0, bytes)
+    if (bytes < this.length) this.#bytes.copyWithin(0, bytes, this.length)
     this.length -= bytes
   }
 

@@ -15,6 +15,9 @@ const ROOMS = ['model', 'protocol', 'client', 'server'] as const
  */
 const WHOLE = 'server'
 
+/** The global `Buffer` is a getter, which V8 calls for every use. */
+const LOCAL_BUFFER = `const { Buffer } = require('node:buffer');`
+
 /** What the server loads only where it is switched on: a file of its own, by the name that the code has for it. */
 const ON_DEMAND = 'openTelemetry'
 
@@ -77,7 +80,12 @@ export async function bundle(root: string, out: string): Promise<readonly string
     minifyWhitespace: true,
     minifySyntax: true,
   })
-  const whole = await build({ ...common, entryPoints: entriesOf([WHOLE]), plugins: [onDemandAsFile] })
+  const whole = await build({
+    ...common,
+    entryPoints: entriesOf([WHOLE]),
+    banner: { js: common.banner.js + LOCAL_BUFFER },
+    plugins: [onDemandAsFile],
+  })
   const onDemand = await build({
     ...common,
     entryPoints: { [ON_DEMAND]: compiled(`server/dist/tracing/${ON_DEMAND}.js`) },

@@ -8,7 +8,7 @@ import {
   type ServerWritableStream,
   type sendUnaryData,
 } from '@grpc/grpc-js'
-import { LIMITS, ok, refuse, type KvError } from '@kvorum/model'
+import { asBuffer, LIMITS, ok, refuse, type KvError } from '@kvorum/model'
 import { errorFor, OUTCOME_HEADER } from '@kvorum/protocol'
 import type { Edge } from '../../edge/edge.js'
 import type { StreamWire } from '../../edge/stream.js'
@@ -59,8 +59,6 @@ export function createLibraryGrpc(edge: Edge, options: GrpcOptions): GrpcFront {
 }
 
 const same = (bytes: Buffer): Buffer => bytes
-const asBuffer = (bytes: Uint8Array): Buffer =>
-  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
 /** What every kind of call knows about its connection. */
 type Calling = Pick<ServerUnaryCall<Buffer, Buffer>, 'metadata' | 'getPeer' | 'getAuthContext'>
