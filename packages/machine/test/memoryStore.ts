@@ -1,4 +1,4 @@
-import { fromKeyString, type StoreAnswer, type StoreNeed, type StorePage } from '@kvorum/model'
+import { copyBytes, fromKeyString, type StoreAnswer, type StoreNeed, type StorePage } from '@kvorum/model'
 import { type StoreScan, type StoreWrite, toKeyString } from '@kvorum/model'
 
 /** The state store as a sorted map, slow and obvious. `copy` is a pinned view. */
@@ -10,7 +10,7 @@ export class MemoryStore {
     this.#keys = null
     for (const { key, value } of writes) {
       if (value === null) this.rows.delete(toKeyString(key))
-      else this.rows.set(toKeyString(key), value)
+      else this.rows.set(toKeyString(key), copyBytes(value))
     }
   }
 

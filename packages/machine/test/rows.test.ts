@@ -140,7 +140,7 @@ t.test('scans between writes see the newest rows, and a layer keeps few runs for
       if (scanned(layers) !== wanted) t.equal(scanned(layers), wanted)
     if (random.chance(0.1)) earlier = now
   }
-  t.ok(overlay.active.sorted().length <= Math.log2(1000) + 1)
+  t.ok(overlay.active.sorted(Uint8Array.of(), Uint8Array.of(0xff)).length <= Math.log2(1000) + 1)
 })
 
 t.test('a layer snapshot does not see later writes, and knows when it is stale', async t => {

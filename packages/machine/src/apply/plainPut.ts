@@ -1,4 +1,5 @@
 import {
+  copyInto,
   encodeReply,
   type Index,
   isAllKeys,
@@ -82,8 +83,7 @@ export function putAtOnce(
   block[valueAt + SEAL_BYTES] = 0
   let end = writeVarint(block, valueAt + SEAL_BYTES + 1, create)
   end = writeVarint(block, writeVarint(block, end, revision), version)
-  block.set(put.data.subarray(put.valueStart, put.valueEnd), end)
-  end += put.valueEnd - put.valueStart
+  end = copyInto(block, end, put.data, put.valueStart, put.valueEnd)
   const crc = sealInBlock(machine.checksum, block, free, valueAt, end)
   addRow(overlay, rowKeyBytes, end - valueAt, hash)
   if (old !== null) writePast(machine, overlay, put, old, revision)
@@ -164,12 +164,10 @@ function writePast(machine: Machine, overlay: Overlay, put: PlainPut, old: Repla
   writeKey(block, free + 1, put)
   writePosition(block, valueAt - POSITION_BYTES, mod, true)
   const fieldsAt = valueAt + SEAL_BYTES
-  // A few bytes: a call that copies them takes longer.
-  for (let from = row.start + SEAL_BYTES, to = fieldsAt; from < restAt; from++, to++)
-    block[to] = row.bytes[from]!
+  copyInto(block, fieldsAt, row.bytes, row.start + SEAL_BYTES, restAt)
   block[fieldsAt]! |= HAS_UNTIL
   const at = writeVarint(block, fieldsAt + restAt - row.start - SEAL_BYTES, until)
-  const end = at + row.bytes.copy(block, at, restAt, row.end)
+  const end = copyInto(block, at, row.bytes, restAt, row.end)
   sealInBlock(machine.checksum, block, free, valueAt, end)
   addRow(overlay, rowKeyBytes, end - valueAt, hashOf(block, free, valueAt))
 }

@@ -1,4 +1,4 @@
-import { type StoreWrite, toKeyString } from '@kvorum/model'
+import { assert, type StoreWrite, toKeyString } from '@kvorum/model'
 import { type Keys, sortByKey } from './keyOrder.js'
 import { DELETED, growBlock, holdsAt } from './rowBytes.js'
 import { TABLES } from './rowKeys.js'
@@ -15,6 +15,8 @@ export class Layer implements Keys {
   block: Buffer = NO_BLOCK
   free = 0
   readonly #blocks: Buffer[] = []
+  /** The memory of each block. Asking a Buffer for it takes longer than making a view. */
+  readonly #memories: ArrayBufferLike[] = []
   #fields = new Uint32Array(FIELDS * ROWS_MIN)
   /** By hash: the newest row, counted from 1; 0: none. */
   #heads = new Uint32Array(ROWS_MIN)
@@ -22,6 +24,8 @@ export class Layer implements Keys {
   #old = new Uint8Array(ROWS_MIN)
   #runs: readonly SortedRun[] = []
   #sortedRows = 0
+  /** Scans that have searched the unsorted rows. */
+  #searches = 0
 
   /** Copies the row and returns where it lies in `block`. `value` null: it is deleted. */
   put(key: Uint8Array, value: Uint8Array | null, hash: number): number {
@@ -37,7 +41,9 @@ export class Layer implements Keys {
   reserve(bytes: number): void {
     if (this.free + bytes <= this.block.length) return
     this.block = growBlock(this.block.length, bytes)
+    assert(this.block.byteOffset === 0, () => 'a block shares its memory')
     this.#blocks.push(this.block)
+    this.#memories.push(this.block.buffer)
     this.free = 0
   }
 
@@ -86,38 +92,73 @@ export class Layer implements Keys {
   }
 
   /** What a store has to write to have all of it. Made when it is asked for: thousands at once would live for long. */
-  *[Symbol.iterator](): Generator<StoreWrite> {
-    const { size } = this
-    const firsts = this.#currentRows()
-    for (let row = 0; row < (firsts[0] ?? size); row++) if (this.#old[row] === 0) yield this.#write(row)
-    // Current versions by their keys, and with each what was written with it: the rows of its older version are neighbours, too.
-    sortByKey(this, firsts)
-    for (const first of firsts)
-      for (let row = first; row < size && (row === first || !this.#isCurrent(row)); row++)
-        if (this.#old[row] === 0) yield this.#write(row)
+  [Symbol.iterator](): Iterator<StoreWrite> {
+    const rows = this.#storeOrder()
+    let at = 0
+    return {
+      next: () =>
+        at < rows.length
+          ? { value: this.#write(rows[at++]!), done: false }
+          : { value: undefined, done: true },
+    }
   }
 
-  #write = (row: number): StoreWrite => ({ key: this.keyAt(row), value: this.valueAt(row) })
+  #write(row: number): StoreWrite {
+    const fields = this.#fields
+    const at = row * FIELDS
+    const memory = this.#memories[fields[at + BLOCK]!]!
+    const start = fields[at + START]!
+    const keyBytes = fields[at + KEY_BYTES]!
+    const valueBytes = fields[at + VALUE_BYTES]!
+    return {
+      key: new Uint8Array(memory, start, keyBytes),
+      value: valueBytes === DELETED ? null : new Uint8Array(memory, start + keyBytes, valueBytes),
+    }
+  }
 
-  #isCurrent = (row: number): boolean => this.bytesOf(row)[this.startOf(row)] === TABLES.current
-
-  #currentRows(): Uint32Array {
+  /** The newest row of each key, table by table. The history is written in the order of its keys, so only versions are sorted. */
+  #storeOrder(): Uint32Array {
     const rows = new Uint32Array(this.size)
     let count = 0
-    for (let row = 0; row < this.size; row++) if (this.#isCurrent(row)) rows[count++] = row
+    const take = (isWanted: (table: number) => boolean): Uint32Array => {
+      const from = count
+      for (let row = 0; row < this.size; row++)
+        if (this.#old[row] === 0 && isWanted(this.#fields[row * FIELDS + TABLE]!)) rows[count++] = row
+      return rows.subarray(from, count)
+    }
+    sortByKey(this, take(isCurrent))
+    sortByKey(this, take(isPast))
+    take(isOther)
     return rows.subarray(0, count)
   }
 
-  /** All rows in the order of their keys, for scans. What was written since the last scan is sorted when the next one comes. */
-  sorted(): readonly SortedRun[] {
-    if (this.#sortedRows < this.size) {
-      this.#runs = withRun(
-        this.#runs,
-        sortRun(this.#sortedRows, this.size, row => toKeyString(this.keyAt(row))),
-      )
-      this.#sortedRows = this.size
+  /**
+   * For a scan: at least the rows from `gte` up to `lt`, in the order of their keys. What was written since the last sort is sorted
+   * now. If that is much, the first few scans only pick out their own rows: most layers never see another.
+   */
+  sorted(gte: Uint8Array, lt: Uint8Array): readonly SortedRun[] {
+    if (this.#sortedRows === this.size) return this.#runs
+    const searches = this.size - this.#sortedRows >= SEARCH_ROWS_MIN && this.#searches < SEARCHES_MAX
+    const rows: number[] = []
+    for (let row = this.#sortedRows; row < this.size; row++)
+      if (!searches || (!this.#isBelow(row, gte) && this.#isBelow(row, lt))) rows.push(row)
+    const run = sortRun(rows, row => toKeyString(this.keyAt(row)))
+    if (searches) {
+      this.#searches += rows.length < SEARCH_ROWS_MIN ? 1 : SEARCHES_MAX
+      return [run, ...this.#runs]
     }
+    this.#runs = withRun(this.#runs, run)
+    this.#sortedRows = this.size
     return this.#runs
+  }
+
+  #isBelow(row: number, bound: Uint8Array): boolean {
+    const bytes = this.bytesOf(row)
+    const start = this.startOf(row)
+    const length = this.endOf(row) - start
+    for (let at = 0; at < length && at < bound.length; at++)
+      if (bytes[start + at] !== bound[at]) return bytes[start + at]! < bound[at]!
+    return length < bound.length
   }
 
   /** The row that was written at `free`: a key with this hash, and its value behind it. */
@@ -134,6 +175,7 @@ export class Layer implements Keys {
     fields[at + KEY_BYTES] = keyBytes
     fields[at + VALUE_BYTES] = valueBytes
     fields[at + HASH] = hash
+    fields[at + TABLE] = block[free]!
     fields[at + NEXT] = this.#heads[bucket]!
     this.#heads[bucket] = ++this.size
     this.free += keyBytes + (valueBytes === DELETED ? 0 : valueBytes)
@@ -156,12 +198,20 @@ export class Layer implements Keys {
   }
 }
 
+const isCurrent = (table: number): boolean => table === TABLES.current
+const isPast = (table: number): boolean => table === TABLES.past
+const isOther = (table: number): boolean => !isCurrent(table) && !isPast(table)
+
+const SEARCH_ROWS_MIN = 128
+/** Together they cost less than one sort. */
+const SEARCHES_MAX = 8
+
 /** A power of two, as the buckets are found by a mask. */
 const ROWS_MIN = 32
 const NO_BLOCK = Buffer.alloc(0)
 
 /** The numbers of a row. */
-const FIELDS = 6
+const FIELDS = 7
 const BLOCK = 0
 const START = 1
 const KEY_BYTES = 2
@@ -169,6 +219,8 @@ const VALUE_BYTES = 3
 const HASH = 4
 /** The row before it in the same bucket, counted from 1. */
 const NEXT = 5
+/** The first byte of its key. */
+const TABLE = 6
 
 /** What a layer had at some moment: later writes do not show. */
 export interface LayerView {

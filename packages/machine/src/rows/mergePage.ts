@@ -51,7 +51,7 @@ interface Overrides {
 function collect(layers: readonly LayerView[], scan: StoreScan, covered: Covered): Overrides {
   const start = toKeyString(scan.reverse ? scan.lt : scan.gte)
   const sources = layers.flatMap(view =>
-    view.layer.sorted().map(run => new RunScan(view, run, start, covered.end, scan.reverse)),
+    view.layer.sorted(scan.gte, scan.lt).map(run => new RunScan(view, run, start, covered.end, scan.reverse)),
   )
   const writes: StoreWrite[] = []
   const writesMax = 2 * scan.rowsMax

@@ -1,3 +1,4 @@
+import { copyInto, copyPart } from '@kvorum/model'
 import { DELETED, holdsAt } from './rowBytes.js'
 import {
   FIELDS,
@@ -20,11 +21,7 @@ export interface Piece {
   readonly end: number
 }
 
-export function copyOf({ bytes, start, end }: Piece): Buffer {
-  const copy = Buffer.allocUnsafe(end - start)
-  bytes.copy(copy, 0, start, end)
-  return copy
-}
+export const copyOf = ({ bytes, start, end }: Piece): Buffer => copyPart(bytes, start, end)
 
 /** The pages of one size, and where the next place is looked for. */
 interface Room {
@@ -92,7 +89,7 @@ export class RowCache {
     const { fields, placeBytes, bytes: into } = this.#pageOf(row)
     const place = row % PLACES_MAX
     const at = place * FIELDS
-    bytes.copy(into, place * placeBytes, start, start + rowBytes)
+    copyInto(into, place * placeBytes, bytes, start, start + rowBytes)
     fields[at + VALUE_BYTES] = valueBytes
     fields[at + TOUCHED] = fits ? 1 : 0
     if (fits) return

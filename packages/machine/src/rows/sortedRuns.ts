@@ -8,9 +8,8 @@ export interface SortedRun {
   readonly rows: readonly number[]
 }
 
-/** Of the rows from `start` up to `end`. */
-export function sortRun(start: number, end: number, keyOf: (row: number) => string): SortedRun {
-  const keyed = Array.from({ length: end - start }, (_, i) => ({ row: start + i, key: keyOf(start + i) }))
+export function sortRun(rows: readonly number[], keyOf: (row: number) => string): SortedRun {
+  const keyed = rows.map(row => ({ row, key: keyOf(row) }))
   keyed.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0))
   return { keys: keyed.map(({ key }) => key), rows: keyed.map(({ row }) => row) }
 }

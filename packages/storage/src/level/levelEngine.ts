@@ -3,6 +3,7 @@ import type { KeyRange, Millis, StoreAnswer, StoreNeed, StoreWrite } from '@kvor
 import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
 import { cutBack, type CutBatches } from './cutBack.js'
+import { fillBatch } from './fillBatch.js'
 import { LevelLogs } from './levelLogs.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { readPages, type Database, type Snapshot } from './page.js'
@@ -48,11 +49,6 @@ const BLOCK_BYTES = 16 * 1024
  * opening tables. It takes at most a fifth of the file descriptors for them.
  */
 const OPEN_TABLES_MAX = 8_192
-
-/** Rows handed over in one go. */
-const SLICE_ROWS = 512
-
-const nextRound = (): Promise<void> => new Promise(resolve => setImmediate(resolve))
 
 /** The state store on LevelDB. */
 export class LevelEngine implements StateEngine {
@@ -155,16 +151,10 @@ export class LevelEngine implements StateEngine {
     return written
   }
 
-  /** Handing rows to LevelDB takes this thread's time: a large batch is handed over in slices. */
   async #write(writes: Iterable<StoreWrite>, sync: boolean): Promise<void> {
     this.#guard.prepare()
     const batch = this.#db.batch().put(MARK_KEY, this.#mark)
-    let rows = 0
-    for (const { key, value } of writes) {
-      if (value === null) batch.del(key)
-      else batch.put(key, value)
-      if (++rows % SLICE_ROWS === 0) await nextRound()
-    }
+    const rows = await fillBatch(batch, writes)
     // A sync with nothing to write still has to reach the disk.
     if (rows === 0 && !sync) return batch.close()
     await batch.write({ sync })
