@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { unreachable } from '@kvorum/model'
 import { DiskError } from './disk.js'
 import type { Disk, DiskFile, DiskOp } from './disk.js'
+import { OneAtATime } from './oneAtATime.js'
 
 /** Files only their owner may read: a log holds every value ever written. */
 const FILE_MODE = 0o600
@@ -34,9 +35,10 @@ interface OpenFile {
 export class FileDisk implements Disk {
   readonly #directory: string
   readonly #open = new Map<string, OpenFile>()
-  #queue: Promise<void> = Promise.resolve()
+  readonly #queue = new OneAtATime()
   #directoryHandle: Promise<FileHandle> | null = null
   readonly #closings = new Set<Promise<void>>()
+  #usedLast = ''
   #closed = false
 
   /** The directory must exist. */
@@ -45,19 +47,13 @@ export class FileDisk implements Disk {
   }
 
   run(ops: readonly DiskOp[]): Promise<void> {
-    const done = this.#queue.then(async () => {
+    return this.#queue.run(async () => {
       for (let at = 0; at < ops.length; at++) {
         const appended = this.#append(ops[at]!, ops[at + 1])
         if (appended !== null) at++
         await (appended ?? this.#perform(ops[at]!))
       }
     })
-    // The next call runs after this one whether it failed or not; the caller hears of the failure.
-    this.#queue = done.then(
-      () => undefined,
-      () => undefined,
-    )
-    return done
   }
 
   async read(file: string, offset: number, length: number): Promise<Uint8Array> {
@@ -84,7 +80,7 @@ export class FileDisk implements Disk {
   /** Waits for what is under way. */
   async close(): Promise<void> {
     this.#closed = true
-    await this.#queue
+    await this.#queue.idle()
     for (const name of [...this.#open.keys()]) this.#release(name)
     await Promise.all(this.#closings)
     await (await this.#directoryHandle)?.close()
@@ -225,6 +221,8 @@ export class FileDisk implements Disk {
   #file(file: string): OpenFile {
     if (this.#closed) throw new DiskError('EBADF', -9, 'open', file)
     let opened = this.#open.get(file)
+    if (opened !== undefined && file === this.#usedLast) return opened
+    this.#usedLast = file
     if (opened === undefined) opened = this.#openFile(file)
     else this.#open.delete(file)
     this.#open.set(file, opened)

@@ -16,6 +16,7 @@ import { planDrawReserve, planRestoreReserve } from './log/reserve.js'
 import { createLog, logBytes } from './log/state.js'
 import type { LogOptions, LogState } from './log/state.js'
 import { abandon, confirm } from './log/write.js'
+import { OneAtATime } from './oneAtATime.js'
 
 /** 'noSpace': nothing of it counts, and it may be tried again. Any other failure rejects and ends the store. */
 export type Written = 'written' | 'noSpace'
@@ -34,7 +35,7 @@ export interface Purged {
 export class LogStore {
   readonly #disk: Disk
   readonly #log: LogState
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #queue = new OneAtATime()
   #failure: unknown = null
 
   constructor(disk: Disk, log: LogState) {
@@ -128,14 +129,12 @@ export class LogStore {
   }
 
   async close(): Promise<void> {
-    await this.#queue.catch(() => undefined)
+    await this.#queue.idle()
     await this.#disk.close()
   }
 
   #write(plan: () => readonly DiskOp[] | null): Promise<Written> {
-    const written = this.#queue.then(() => this.#run(plan))
-    this.#queue = written.catch(() => undefined)
-    return written
+    return this.#queue.run(() => this.#run(plan))
   }
 
   async #run(plan: () => readonly DiskOp[] | null): Promise<Written> {

@@ -1,9 +1,8 @@
 import { performance } from 'node:perf_hooks'
-import { Histogram, type Registry } from 'prom-client'
+import type { Registry } from 'prom-client'
 import type { LogPort, StorePort } from '@kvorum/node'
-
-/** Doubling from a millisecond to eight seconds, as dashboards of etcd expect. */
-const BUCKETS = Array.from({ length: 14 }, (_, exponent) => 0.001 * 2 ** exponent)
+import { DOUBLING_BUCKETS, Durations } from './durations.js'
+import { readMetric } from './readMetric.js'
 
 /** How long the disk takes, under etcd's names. */
 export interface DiskTimes {
@@ -16,8 +15,13 @@ export interface DiskTimes {
 }
 
 export function createDiskTimes(registry: Registry): DiskTimes {
-  const histogram = (name: string, help: string): Histogram =>
-    new Histogram({ name, help, buckets: BUCKETS, registers: [registry] })
+  const histogram = (name: string, help: string): Durations => {
+    const durations = new Durations(DOUBLING_BUCKETS)
+    readMetric(registry, 'histogram', name, help, () =>
+      Durations.samples([durations], name, {}, DOUBLING_BUCKETS),
+    )
+    return durations
+  }
   const synced = histogram(
     'etcd_disk_wal_fsync_duration_seconds',
     'Latency of writing to the write-ahead log and syncing it, in seconds.',
@@ -39,7 +43,7 @@ export function createDiskTimes(registry: Registry): DiskTimes {
         order => port.append(order),
         write => {
           synced.observe(write.ms / 1000)
-          if (writes.length === WRITES_MAX) writes.shift()
+          if (writes.length === 2 * WRITES_MAX) writes.splice(0, WRITES_MAX)
           writes.push(write)
         },
       ),
@@ -54,7 +58,7 @@ export function createDiskTimes(registry: Registry): DiskTimes {
       ),
       close: work.timed(() => port.close()),
     }),
-    latestWrites: () => writes,
+    latestWrites: () => writes.slice(-WRITES_MAX),
     longestMs: () => work.longestMs(),
   }
 }
@@ -68,28 +72,28 @@ const WRITES_MAX = 512
 
 /** What the disk has been given and has not finished, in the order in which it was given. */
 class UnderWay {
-  readonly #begun = new Map<symbol, number>()
+  /** When each began. */
+  readonly #begun: number[] = []
 
   timed<Arguments extends readonly unknown[], Value>(
     act: (...given: Arguments) => Promise<Value>,
     ended: (took: DiskWrite) => void = () => {},
   ): (...given: Arguments) => Promise<Value> {
     return async (...given) => {
-      const id = Symbol('work')
       const begun = performance.now()
-      this.#begun.set(id, begun)
+      this.#begun.push(begun)
       try {
         return await act(...given)
       } finally {
-        this.#begun.delete(id)
+        if (this.#begun.length === 1) this.#begun.pop()
+        else this.#begun.splice(this.#begun.indexOf(begun), 1)
         ended({ at: begun, ms: performance.now() - begun })
       }
     }
   }
 
   longestMs(): number {
-    for (const begun of this.#begun.values()) return performance.now() - begun
-    return 0
+    return this.#begun.length === 0 ? 0 : performance.now() - this.#begun[0]!
   }
 }
 

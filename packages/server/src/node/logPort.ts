@@ -6,14 +6,8 @@ import type { ClientRoom } from './clientRoom.js'
 export function logPort(log: LogStore, room: ClientRoom): LogPort {
   return {
     append: async order => {
-      const batch = {
-        groups: order.groups,
-        peers: order.peers,
-        ...(order.admitted ? { admitted: true } : {}),
-        level: order.level,
-      }
       for (;;) {
-        if ((await log.append(batch)) === 'written') return 'durable'
+        if ((await log.append(order)) === 'written') return 'durable'
         // The first step is given up in any case: that it can be taken back will show that there is room.
         if (!(await log.drawReserve()) || !order.essential) return 'noSpace'
       }

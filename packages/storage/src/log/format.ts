@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { checksumOf, clusterId, incarnation, kindTable, nodeId } from '@kvorum/model'
+import { asBuffer, checksumOf, clusterId, incarnation, kindTable, nodeId } from '@kvorum/model'
 import type { ClusterId, Incarnation, NodeId } from '@kvorum/model'
 
 /**
@@ -162,6 +162,3 @@ export function putU64(bytes: Buffer, offset: number, value: number): void {
 /** May exceed 2^53 where the bytes are damaged; callers check with `Number.isSafeInteger`. */
 export const getU64 = (bytes: Buffer, offset: number): number =>
   bytes.readUInt32BE(offset) * 2 ** 32 + bytes.readUInt32BE(offset + 4)
-
-export const asBuffer = (bytes: Uint8Array): Buffer =>
-  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -1,6 +1,6 @@
-import { groupId, incarnation, nodeId } from '@kvorum/model'
+import { asBuffer, groupId, incarnation, nodeId } from '@kvorum/model'
 import type { BootIdentity, Entry, EntryKind, Index, Millis, ReplicaId, Term } from '@kvorum/model'
-import { asBuffer, getU64, RECORD_KINDS } from './format.js'
+import { getU64, RECORD_KINDS } from './format.js'
 import { ENTRY_HEADER_BYTES, ENTRY_KINDS, RUN_HEADER_BYTES } from './items.js'
 import type { Place } from './rows.js'
 import type { LogEffect } from './state.js'

@@ -34,10 +34,10 @@ export function planBatch(log: LogState, batch: LogBatch): DiskOp[] {
   for (const peer of batch.peers ?? []) items.push({ kind: 'peer', peer })
   if (batch.admitted === true) items.push({ kind: 'admitted' })
   if (batch.level != null && batch.level > levelIn(log)) items.push({ kind: 'level', level: batch.level })
-  const removed = new Set(batch.removed)
-  for (const group of removed) items.push({ kind: 'removed', group })
+  const removed = batch.removed === undefined ? null : new Set(batch.removed)
+  if (removed !== null) for (const group of removed) items.push({ kind: 'removed', group })
   for (const { group, persist } of batch.groups ?? []) {
-    const known = removed.has(group) ? undefined : log.groups.get(group)
+    const known = removed?.has(group) === true ? undefined : log.groups.get(group)
     groupItems(items, group, known, persist)
   }
   assertOncePerGroup(batch)
@@ -69,7 +69,7 @@ function groupItems(items: LogItem[], group: GroupId, known: GroupLog | undefine
   }
   if (entries.length > 0) {
     assertContiguous(group, entries, first, last)
-    items.push(...runsOf('entries', group, entries))
+    for (const run of runsOf('entries', group, entries)) items.push(run)
   }
   const hardState =
     persist.hardState ?? (known === undefined ? { term: 0, vote: NO_REPLICA, commit: 0 } : null)

@@ -1,13 +1,6 @@
-import { ENTRY_OVERHEAD_BYTES, entryBytes } from '@kvorum/model'
+import { asBuffer, ENTRY_OVERHEAD_BYTES, entryBytes } from '@kvorum/model'
 import type { Entry, GroupId, Index } from '@kvorum/model'
-import {
-  asBuffer,
-  crcOf,
-  RECORD_HEADER_BYTES,
-  RECORD_OVERHEAD_BYTES,
-  segmentName,
-  segmentSalt,
-} from './format.js'
+import { crcOf, RECORD_HEADER_BYTES, RECORD_OVERHEAD_BYTES, segmentName, segmentSalt } from './format.js'
 import { readPayload } from './encryptedEntries.js'
 import { ENTRY_HEADER_BYTES, RUN_HEADER_BYTES } from './items.js'
 import { decodeRun } from './payload.js'

@@ -1,11 +1,5 @@
-import {
-  asBuffer,
-  crcOf,
-  getU64,
-  PAYLOAD_BYTES_MAX,
-  RECORD_HEADER_BYTES,
-  RECORD_OVERHEAD_BYTES,
-} from './format.js'
+import { asBuffer } from '@kvorum/model'
+import { crcOf, getU64, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES, RECORD_OVERHEAD_BYTES } from './format.js'
 import { RECORD_KINDS } from './format.js'
 
 /** A record header whose own checksum is right; only then is its length believed. */

@@ -34,6 +34,14 @@ export interface LogState {
   /** What an abandoned plan may have left behind; goes first in the next plan. */
   cleanup: readonly DiskOp[]
   scratch: Buffer
+  /** Of the segment that was last written to. */
+  names: SegmentNames | null
+}
+
+export interface SegmentNames {
+  readonly segment: number
+  readonly file: string
+  readonly salt: number
 }
 
 export interface LogOptions {
@@ -116,6 +124,7 @@ export function createLog(identity: LogIdentity, options: Partial<LogOptions> = 
     planned: null,
     cleanup: [],
     scratch: Buffer.alloc(0),
+    names: null,
   }
 }
 

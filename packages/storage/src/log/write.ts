@@ -18,7 +18,7 @@ import type { RecordKind } from './format.js'
 import { putWritten, writtenAs } from './encryptedEntries.js'
 import { BEGIN_BYTES, COVER_BYTES, itemGroup } from './items.js'
 import type { LogItem } from './items.js'
-import type { LogEffect, LogState, Planned } from './state.js'
+import type { LogEffect, LogState, Planned, SegmentNames } from './state.js'
 import { applyEffect, currentSegment } from './state.js'
 
 /**
@@ -37,6 +37,7 @@ export interface BatchPlan {
 interface Cursor {
   readonly bytes: Buffer
   readonly segment: number
+  readonly file: string
   readonly start: number
   readonly salt: number
   at: number
@@ -56,14 +57,8 @@ export function writeBatch(log: LogState, plan: BatchPlan): DiskOp[] {
   const cursor = openCursor(log, target, size + RECORD_OVERHEAD_BYTES + BEGIN_BYTES)
   putBegin(cursor, size, plan.items.length)
   const effects = plan.items.map(item => putItem(cursor, item, log.options.cipher))
-  log.planned = {
-    effects,
-    ...landing(cursor, target),
-    covered: false,
-    removedBelow: plan.removedBelow,
-    reserve: null,
-  }
-  return [...log.cleanup, ...target.ops, ...writeOps(cursor), ...plan.after]
+  log.planned = plannedAt(cursor, target, effects, false, plan.removedBelow)
+  return opsOf(log, target, cursor, plan.after)
 }
 
 /** The record that a log writes when it falls idle, so that its last batch is known to have been synced. */
@@ -74,14 +69,8 @@ export function writeCover(log: LogState): DiskOp[] {
   const cursor = openCursor(log, target, size)
   const offset = cursor.start
   putRecord(cursor, 'cover', 0, COVER_BYTES, at => putWatermark(cursor, at, offset, COVER_BYTES))
-  log.planned = {
-    effects: [],
-    ...landing(cursor, target),
-    covered: true,
-    removedBelow: null,
-    reserve: null,
-  }
-  return [...log.cleanup, ...target.ops, ...writeOps(cursor)]
+  log.planned = plannedAt(cursor, target, [], true, null)
+  return opsOf(log, target, cursor, [])
 }
 
 /** All operations of the last plan have succeeded. */
@@ -158,15 +147,23 @@ function targetSegment(log: LogState, size: number): Target {
 
 function openCursor(log: LogState, target: Target, size: number): Cursor {
   assert(target.offset + size <= SEGMENT_OFFSET_MAX, () => `a batch of ${size} bytes is too large`)
+  const { file, salt } = namesOf(log, target.segment)
   return {
     bytes: scratchOf(log, size),
+    file,
     segment: target.segment,
     start: target.offset,
-    salt: segmentSalt(log.identity, target.segment),
+    salt,
     at: 0,
     nextRecord: log.nextRecord,
     chain: target.chain,
   }
+}
+
+function namesOf(log: LogState, segment: number): SegmentNames {
+  if (log.names?.segment !== segment)
+    log.names = { segment, file: segmentName(segment), salt: segmentSalt(log.identity, segment) }
+  return log.names
 }
 
 /** One buffer serves all batches, because only one is under way; a very large one is not kept. */
@@ -176,8 +173,14 @@ function scratchOf(log: LogState, size: number): Buffer {
   return log.scratch.subarray(0, size)
 }
 
-function landing(cursor: Cursor, target: Target): Pick<Planned, 'roll' | 'end' | 'cleanup'> {
-  const file = segmentName(target.segment)
+function plannedAt(
+  cursor: Cursor,
+  target: Target,
+  effects: readonly LogEffect[],
+  covered: boolean,
+  removedBelow: number | null,
+): Planned {
+  const { file } = cursor
   const cleanup: DiskOp[] = target.roll
     ? [{ kind: 'remove', file }, { kind: 'syncDirectory' }]
     : [
@@ -186,18 +189,28 @@ function landing(cursor: Cursor, target: Target): Pick<Planned, 'roll' | 'end' |
       ]
   assert(cursor.at === cursor.bytes.length, () => 'a batch has a different length than computed')
   return {
+    effects,
     roll: target.roll ? { number: target.segment, bytes: SEGMENT_HEADER_BYTES } : null,
     end: { bytes: cursor.start + cursor.at, nextRecord: cursor.nextRecord, chain: cursor.chain },
+    covered,
+    removedBelow,
+    reserve: null,
     cleanup,
   }
 }
 
-function writeOps(cursor: Cursor): DiskOp[] {
-  const file = segmentName(cursor.segment)
-  return [
-    { kind: 'write', file, offset: cursor.start, chunks: [cursor.bytes] },
+function opsOf(
+  log: LogState,
+  target: Target,
+  { file, start, bytes }: Cursor,
+  after: readonly DiskOp[],
+): DiskOp[] {
+  const write: DiskOp[] = [
+    { kind: 'write', file, offset: start, chunks: [bytes] },
     { kind: 'sync', file },
   ]
+  const isAll = log.cleanup.length + target.ops.length + after.length === 0
+  return isAll ? write : [...log.cleanup, ...target.ops, ...write, ...after]
 }
 
 function putRecord(
