@@ -44,3 +44,42 @@ export const createStageTimes = (): StageTimes => ({
   store: 0,
   reply: 0,
 })
+
+/** In the order of STAGES. Here and below every field is named: V8 takes several times as long for `times[stage]`. */
+export const listStageTimes = (times: StageTimes): readonly Millis[] => [
+  times.queue,
+  times.leader,
+  times.forward,
+  times.replicate,
+  times.disk,
+  times.apply,
+  times.confirm,
+  times.catchUp,
+  times.store,
+  times.reply,
+]
+
+export function addStageTime(times: StageTimes, stage: Stage, ms: Millis): Millis {
+  switch (stage) {
+    case 'queue':
+      return (times.queue += ms)
+    case 'leader':
+      return (times.leader += ms)
+    case 'forward':
+      return (times.forward += ms)
+    case 'replicate':
+      return (times.replicate += ms)
+    case 'disk':
+      return (times.disk += ms)
+    case 'apply':
+      return (times.apply += ms)
+    case 'confirm':
+      return (times.confirm += ms)
+    case 'catchUp':
+      return (times.catchUp += ms)
+    case 'store':
+      return (times.store += ms)
+    case 'reply':
+      return (times.reply += ms)
+  }
+}

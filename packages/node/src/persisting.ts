@@ -60,7 +60,7 @@ const RETRY_MS = 500
 /** Orders the next write, if the disk is free and there is something to write. */
 export function orderPersist(turn: Turn): void {
   const { persisting, counters, diskRoom } = turn.state
-  if (persisting.out !== null || turn.now < persisting.retryAt) return
+  if (persisting.out !== null || turn.now < persisting.retryAt || !hasWork(persisting)) return
   const groups: Written[] = []
   const writes: { group: Group['id']; persist: Persist }[] = []
   let clientBytes = 0
@@ -79,7 +79,7 @@ export function orderPersist(turn: Turn): void {
   persisting.pending.clear()
   for (const [group, base] of persisting.released)
     writes.push({ group, persist: { hardState: null, entries: [], reset: { base, keep: true } } })
-  persisting.released.clear()
+  if (persisting.released.size > 0) persisting.released.clear()
   if (writes.length === 0 && persisting.peers.length === 0 && !persisting.admit && persisting.level === null)
     return
   const { peers, admit: admitted, level } = persisting
@@ -92,6 +92,9 @@ export function orderPersist(turn: Turn): void {
   turn.out.persist = order
   counters.persists++
 }
+
+const hasWork = ({ pending, released, peers, admit, level }: Persisting): boolean =>
+  pending.size > 0 || released.size > 0 || peers.length > 0 || admit || level !== null
 
 /** Acknowledgements leave by themselves when the disk has what they speak of. Returns the other messages. */
 function acknowledge(turn: Turn, group: Group, messages: readonly Message[]): readonly Message[] {

@@ -86,8 +86,10 @@ function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void):
   begin(it)
   noticeStall(it)
   for (const each of inputs) take(it, each)
-  for (const group of state.unsettled) it.touched.add(group)
-  state.unsettled.clear()
+  if (state.unsettled.size > 0) {
+    for (const group of state.unsettled) it.touched.add(group)
+    state.unsettled.clear()
+  }
   fireTimers(it)
   expireCalls(it)
   driveTransactions(it)
@@ -334,9 +336,9 @@ function settle(it: Turn): void {
     routeOwn(it)
     if (it.touched.size === 0) sendPooledAsks(it)
     if (it.touched.size === 0 && it.routing.length === 0) return
-    const groups = [...it.touched]
-    it.touched.clear()
-    it.state.counters.groupsSettled += groups.length
+    const groups = it.touched
+    it.touched = new Set()
+    it.state.counters.groupsSettled += groups.size
     for (const group of groups) {
       settleGroup(it, group)
       driveApply(it, group)

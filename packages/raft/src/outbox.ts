@@ -50,9 +50,13 @@ function put(raft: Raft, to: ReplicaId, body: MessageBody, durable: boolean): vo
   queue.push(message(raft, to, raft.term, body))
 }
 
-const message = (raft: Raft, to: ReplicaId, term: Term, body: MessageBody): Message => ({
-  from: raft.id,
-  to,
-  term,
-  ...body,
-})
+/** The two messages of every write are built field by field: a spread takes many times as long. */
+function message({ id: from }: Raft, to: ReplicaId, term: Term, body: MessageBody): Message {
+  if (body.kind === 'append') {
+    const { kind, prevIndex, prevTerm, commit, entries } = body
+    return { from, to, term, kind, prevIndex, prevTerm, commit, entries }
+  }
+  if (body.kind === 'appendReply' && !body.rejected)
+    return { from, to, term, kind: body.kind, prevIndex: body.prevIndex, rejected: false, match: body.match }
+  return { from, to, term, ...body }
+}

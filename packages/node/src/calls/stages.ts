@@ -1,4 +1,4 @@
-import { LIMITS, type Index, type Millis, type Stage } from '@kvorum/model'
+import { addStageTime, LIMITS, type Index, type Millis, type Stage } from '@kvorum/model'
 import type { Pending } from '../state/applying.js'
 import type { Group, Turn } from '../state/state.js'
 import type { Call } from './calls.js'
@@ -11,7 +11,7 @@ import type { Call } from './calls.js'
 /** The stage it was in ended at `at`. */
 export function enterStage(call: Call, stage: Stage, at: Millis): void {
   if (at > call.since) {
-    call.times[call.stage] += at - call.since
+    addStageTime(call.times, call.stage, at - call.since)
     call.since = at
   }
   call.stage = stage
@@ -54,8 +54,8 @@ function mark(marks: Mark[], index: Index, at: Millis): void {
 /** The state machine takes these entries up. */
 export function enterApply({ now }: Turn, { proposals, marks }: Group, batch: readonly Pending[]): void {
   if (proposals.size === 0) {
-    marks.committed.length = 0
-    marks.durable.length = 0
+    if (marks.committed.length > 0) marks.committed.length = 0
+    if (marks.durable.length > 0) marks.durable.length = 0
     return
   }
   for (const { entry } of batch) {
@@ -68,7 +68,6 @@ export function enterApply({ now }: Turn, { proposals, marks }: Group, batch: re
 
 /** Forgets what lies before `index`: entries are taken up in their order. */
 function reachedAt(marks: Mark[], index: Index): Millis | null {
-  const first = marks.findIndex(each => each.index >= index)
-  if (first !== 0) marks.splice(0, first < 0 ? marks.length : first)
+  while (marks.length > 0 && marks[0]!.index < index) marks.shift()
   return marks[0]?.at ?? null
 }

@@ -18,6 +18,7 @@ export function gatherBeat(turn: Turn, node: NodeId, beat: GroupMessage<Message>
 
 /** The last of a turn: what was said to one node leaves together. */
 export function sendBeats(turn: Turn): void {
+  if (turn.beats.size === 0) return
   for (const [node, beats] of turn.beats) {
     for (let at = 0; at < beats.length; at += LIMITS.heartbeatsPerMessageMax) {
       const some = beats.slice(at, at + LIMITS.heartbeatsPerMessageMax)

@@ -34,6 +34,7 @@ import type { Input, NodeInitial, NodeOptions, Orders, Parcel, TurnInput } from 
 import { statusOf } from '../status.js'
 import { needsTurn } from '../quiet.js'
 import { firstTurn, turn } from '../turn.js'
+import { HeldAcks } from './heldAcks.js'
 import { heldShard } from './heldShards.js'
 import { Inbox } from './inbox.js'
 import { answersOf, joinFetches } from './jointFetch.js'
@@ -101,6 +102,7 @@ export class NodeRuntime implements KvNode {
   #transport: TransportPort | null = null
   readonly #inbox = new Inbox()
   readonly #pace = new TurnPace()
+  readonly #acks = new HeldAcks()
   #nextRequest = 1
   #nextStream = 1
   #nextHold = 1
@@ -268,7 +270,10 @@ export class NodeRuntime implements KvNode {
     return {
       onParcels: (from, parcels) => this.#put({ kind: 'parcels', from, parcels }),
       onUp: node => this.#put({ kind: 'peerUp', node }),
-      onDown: node => this.#put({ kind: 'peerDown', node }),
+      onDown: node => {
+        this.#acks.drop(node)
+        this.#put({ kind: 'peerDown', node })
+      },
       // Reported from within a turn's orders: it must not change the inbox's round.
       onDropped: (node, parcels) => this.#put({ kind: 'dropped', node, parcels }),
       onRefused: (node, reason) => this.#put({ kind: 'peerRefused', node, reason }),
@@ -337,7 +342,7 @@ export class NodeRuntime implements KvNode {
     const inputs = this.#inbox.take(bounds.inputs)
     try {
       const input = { now: clock.monotonic(), wall: clock.wall(), inputs, applyBytes: bounds.applyBytes }
-      const { value: orders, microseconds } = this.meter.measure(() => take(input))
+      const { value: orders, microseconds } = this.meter.measure(() => take(input), inputs.length <= 2)
       this.#pace.took(microseconds, orders.again || this.#inbox.length > 0)
       this.#carryOut(orders)
       return orders.again
@@ -354,7 +359,9 @@ export class NodeRuntime implements KvNode {
       this.#fail(orders.fatal)
       return
     }
-    for (const { to, parcels } of orders.send) this.#transport?.send(to, parcels)
+    const hasReplies = orders.replies.length > 0
+    for (const { to, parcels } of orders.send)
+      if (!hasReplies || !this.#acks.hold(to, parcels)) this.#send(to, parcels)
     if (orders.peers !== null) this.#transport?.setPeers(orders.peers.peers, orders.peers.removed)
     if (orders.persist !== null) this.#persist(orders.persist, orders.sendWhenDurable)
     if (orders.askRoom)
@@ -365,9 +372,14 @@ export class NodeRuntime implements KvNode {
     if (orders.store !== null) this.#store(orders.store)
     for (const read of orders.readLog) this.#readLog(read)
     if (orders.purgeLog) this.#await(this.#options.log.purge(), () => undefined)
-    for (const reply of orders.replies) this.#reply(reply)
+    const now = hasReplies ? this.#options.clock.monotonic() : 0
+    for (const reply of orders.replies) this.#reply(reply, now)
     for (const { stream, response } of orders.watch) this.#streams.get(stream)?.(response)
     this.#wakeAt(orders.wakeAt)
+  }
+
+  #send(to: NodeId, parcels: readonly Parcel[]): void {
+    this.#transport?.send(to, this.#acks.release(to, parcels))
   }
 
   #persist(order: NonNullable<Orders['persist']>, then: Orders['sendWhenDurable']): void {
@@ -376,7 +388,7 @@ export class NodeRuntime implements KvNode {
     this.#await(this.#options.log.append(order), result => {
       this.#isWriting = false
       if (result === 'durable' && !this.#closed && !this.#failed)
-        for (const { to, parcels } of then) this.#transport?.send(to, parcels)
+        for (const { to, parcels } of then) this.#send(to, parcels)
       const tookMs = this.#options.clock.monotonic() - begun
       this.#put(result === 'durable' ? { kind: 'persisted', tookMs } : { kind: 'persistRefused' })
       if (this.#coverTimer === null) this.#coverTimer = setTimeout(() => this.#cover(), COVER_AFTER_MS)
@@ -452,11 +464,11 @@ export class NodeRuntime implements KvNode {
     })
   }
 
-  #reply({ id, result, times, arrived }: Reply): void {
+  #reply({ id, result, times, arrived }: Reply, now: Millis): void {
     const asker = this.#requests.get(id)
     if (asker === undefined) return
     this.#requests.delete(id)
-    endTimes(times, asker.askedAt, arrived, this.#options.clock.monotonic())
+    endTimes(times, asker.askedAt, arrived, now)
     asker.answered(result, times)
   }
 

@@ -229,6 +229,19 @@ export function isReachedDirectly({ peers }: NodeState, node: NodeId): boolean {
 
 /** What leaves at the end of a turn, each message on its way. */
 export function sendings(turn: Turn): Orders['send'] {
+  const send: Orders['send'] = []
+  if (turn.outbox.size === 0) return send
+  if (hasDetours(turn.state)) takeDetours(turn)
+  for (const [to, parcels] of turn.outbox) send.push({ to, parcels })
+  return send
+}
+
+function hasDetours({ peers }: Turn['state']): boolean {
+  for (const peer of peers.values()) if (peer.way.through !== null) return true
+  return false
+}
+
+function takeDetours(turn: Turn): void {
   const { state, outbox } = turn
   for (const [to, parcels] of [...outbox]) {
     const peer = state.peers.get(to)
@@ -238,7 +251,6 @@ export function sendings(turn: Turn): Orders['send'] {
     for (const parcel of parcels) sendThrough(turn, through.node, to, parcel)
     if (peer.way.direct && turn.now >= peer.way.askAt) askDirectly(turn, peer)
   }
-  return [...outbox].map(([to, parcels]) => ({ to, parcels }))
 }
 
 /** What is said to a peer when its messages have been put on their way goes over the own connection. */

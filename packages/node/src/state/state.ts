@@ -308,7 +308,7 @@ export interface Turn {
   readonly wall: Millis
   readonly out: Orders
   /** Groups that were stepped and may have something to say. */
-  readonly touched: Set<Group>
+  touched: Set<Group>
   /** Calls of the node's own, to be routed at the end of what is being done; those with a group go to that one. */
   readonly routing: Call[]
   readonly outbox: Map<NodeId, Parcel[]>

@@ -49,12 +49,19 @@ export function countPurged(log: LogBytes, base: Index): void {
 
 /** Bytes appended up to an index, rounded down to the last mark; 0 where no mark is so early. */
 export function bytesUpTo(log: LogBytes, index: Index): number {
-  return log.marks.findLast(mark => mark.index <= index)?.total ?? 0
+  const { marks } = log
+  for (let at = marks.length - 1; at >= 0; at--) if (marks[at]!.index <= index) return marks[at]!.total
+  return 0
 }
 
 /** The first index that may be purged up to so that no more than `keep` bytes stay; 0 when all may stay. */
 export function purgeableByBytes(log: LogBytes, keep: number): Index {
-  return log.marks.findLast(mark => log.total - mark.total > keep)?.index ?? 0
+  let index = 0
+  for (const mark of log.marks) {
+    if (log.total - mark.total <= keep) break
+    index = mark.index
+  }
+  return index
 }
 
 /** Of the entries behind `from`, up to `to`. Entries between two marks are taken to be of one size. */

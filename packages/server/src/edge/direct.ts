@@ -114,7 +114,7 @@ export abstract class UnaryCall implements Asker {
     const [edge, reply] = [this.#edge, replyOf(answer)]
     const { header } = answer
     if (reply.kind === 'op')
-      return edge.answers.response({ ...header, term: termFloor(edge, header.term) }, reply)
+      return edge.answers.response({ revision: header.revision, term: termFloor(edge, header.term) }, reply)
     return this.#rpc.response.encode(toResponse(responseHeader(edge, answer.header), reply) as never)
   }
 

@@ -1,4 +1,4 @@
-import { STAGES, type Stage, type StageTimes } from '@kvorum/model'
+import { listStageTimes, STAGES, type StageTimes } from '@kvorum/model'
 import type { Registry } from 'prom-client'
 import { Durations } from './durations.js'
 import { readMetric } from './readMetric.js'
@@ -9,18 +9,17 @@ const HELP =
 
 /** A histogram by stage; several stages of every request are counted. */
 export class StageHistogram {
-  readonly #durations = Object.fromEntries(STAGES.map(stage => [stage, new Durations()])) as Record<
-    Stage,
-    Durations
-  >
+  readonly #durations = STAGES.map(() => new Durations())
 
   constructor(registry: Registry) {
     readMetric(registry, 'histogram', NAME, HELP, () =>
-      STAGES.flatMap(stage => Durations.samples([this.#durations[stage]], NAME, { stage })),
+      STAGES.flatMap((stage, at) => Durations.samples([this.#durations[at]!], NAME, { stage })),
     )
   }
 
   observe(times: StageTimes): void {
-    for (const stage of STAGES) if (times[stage] > 0) this.#durations[stage].observe(times[stage] / 1000)
+    listStageTimes(times).forEach((ms, at) => {
+      if (ms > 0) this.#durations[at]!.observe(ms / 1000)
+    })
   }
 }
