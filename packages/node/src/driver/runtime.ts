@@ -342,7 +342,7 @@ export class NodeRuntime implements KvNode {
     const inputs = this.#inbox.take(bounds.inputs)
     try {
       const input = { now: clock.monotonic(), wall: clock.wall(), inputs, applyBytes: bounds.applyBytes }
-      const { value: orders, microseconds } = this.meter.measure(() => take(input), inputs.length <= 2)
+      const { value: orders, microseconds } = this.meter.measure(() => take(input))
       this.#pace.took(microseconds, orders.again || this.#inbox.length > 0)
       this.#carryOut(orders)
       return orders.again

@@ -10,8 +10,6 @@ const LONG_MS = 1
  * counts for a long one among them.
  */
 const FRESH_MS = 2
-/** The same for turns with an input or two, which are rarely long. */
-const FRESH_SMALL_MS = 10
 
 /** Turns from this length on wait until the collector's pauses in them are known. */
 const WAITS_MS = 5
@@ -49,13 +47,9 @@ export class TurnMeter {
   }
 
   /** Runs one turn. Its microseconds include the collector's pauses. */
-  measure<Value>(
-    work: () => Value,
-    isSmall = false,
-  ): { readonly value: Value; readonly microseconds: number } {
+  measure<Value>(work: () => Value): { readonly value: Value; readonly microseconds: number } {
     const start = performance.now()
-    if (start - this.#known.at > (isSmall ? FRESH_SMALL_MS : FRESH_MS))
-      this.#known = { cpu: this.#clock.now(), at: start }
+    if (start - this.#known.at > FRESH_MS) this.#known = { cpu: this.#clock.now(), at: start }
     const value = work()
     const end = performance.now()
     const passed = (end - start) * 1_000
