@@ -34,7 +34,6 @@ import type { Input, NodeInitial, NodeOptions, Orders, Parcel, TurnInput } from 
 import { statusOf } from '../status.js'
 import { needsTurn } from '../quiet.js'
 import { firstTurn, turn } from '../turn.js'
-import { HeldAcks } from './heldAcks.js'
 import { heldShard } from './heldShards.js'
 import { Inbox } from './inbox.js'
 import { answersOf, joinFetches } from './jointFetch.js'
@@ -102,7 +101,6 @@ export class NodeRuntime implements KvNode {
   #transport: TransportPort | null = null
   readonly #inbox = new Inbox()
   readonly #pace = new TurnPace()
-  readonly #acks = new HeldAcks()
   #nextRequest = 1
   #nextStream = 1
   #nextHold = 1
@@ -270,10 +268,7 @@ export class NodeRuntime implements KvNode {
     return {
       onParcels: (from, parcels) => this.#put({ kind: 'parcels', from, parcels }),
       onUp: node => this.#put({ kind: 'peerUp', node }),
-      onDown: node => {
-        this.#acks.drop(node)
-        this.#put({ kind: 'peerDown', node })
-      },
+      onDown: node => this.#put({ kind: 'peerDown', node }),
       // Reported from within a turn's orders: it must not change the inbox's round.
       onDropped: (node, parcels) => this.#put({ kind: 'dropped', node, parcels }),
       onRefused: (node, reason) => this.#put({ kind: 'peerRefused', node, reason }),
@@ -359,9 +354,7 @@ export class NodeRuntime implements KvNode {
       this.#fail(orders.fatal)
       return
     }
-    const hasReplies = orders.replies.length > 0
-    for (const { to, parcels } of orders.send)
-      if (!hasReplies || !this.#acks.hold(to, parcels)) this.#send(to, parcels)
+    for (const { to, parcels } of orders.send) this.#transport?.send(to, parcels)
     if (orders.peers !== null) this.#transport?.setPeers(orders.peers.peers, orders.peers.removed)
     if (orders.persist !== null) this.#persist(orders.persist, orders.sendWhenDurable)
     if (orders.askRoom)
@@ -372,14 +365,9 @@ export class NodeRuntime implements KvNode {
     if (orders.store !== null) this.#store(orders.store)
     for (const read of orders.readLog) this.#readLog(read)
     if (orders.purgeLog) this.#await(this.#options.log.purge(), () => undefined)
-    const now = hasReplies ? this.#options.clock.monotonic() : 0
-    for (const reply of orders.replies) this.#reply(reply, now)
+    for (const reply of orders.replies) this.#reply(reply)
     for (const { stream, response } of orders.watch) this.#streams.get(stream)?.(response)
     this.#wakeAt(orders.wakeAt)
-  }
-
-  #send(to: NodeId, parcels: readonly Parcel[]): void {
-    this.#transport?.send(to, this.#acks.release(to, parcels))
   }
 
   #persist(order: NonNullable<Orders['persist']>, then: Orders['sendWhenDurable']): void {
@@ -388,7 +376,7 @@ export class NodeRuntime implements KvNode {
     this.#await(this.#options.log.append(order), result => {
       this.#isWriting = false
       if (result === 'durable' && !this.#closed && !this.#failed)
-        for (const { to, parcels } of then) this.#send(to, parcels)
+        for (const { to, parcels } of then) this.#transport?.send(to, parcels)
       const tookMs = this.#options.clock.monotonic() - begun
       this.#put(result === 'durable' ? { kind: 'persisted', tookMs } : { kind: 'persistRefused' })
       if (this.#coverTimer === null) this.#coverTimer = setTimeout(() => this.#cover(), COVER_AFTER_MS)
@@ -464,11 +452,11 @@ export class NodeRuntime implements KvNode {
     })
   }
 
-  #reply({ id, result, times, arrived }: Reply, now: Millis): void {
+  #reply({ id, result, times, arrived }: Reply): void {
     const asker = this.#requests.get(id)
     if (asker === undefined) return
     this.#requests.delete(id)
-    endTimes(times, asker.askedAt, arrived, now)
+    endTimes(times, asker.askedAt, arrived, this.#options.clock.monotonic())
     asker.answered(result, times)
   }
 
