@@ -43,7 +43,7 @@ export function createDiskTimes(registry: Registry): DiskTimes {
         order => port.append(order),
         write => {
           synced.observe(write.ms / 1000)
-          if (writes.length === 2 * WRITES_MAX) writes.splice(0, WRITES_MAX)
+          if (writes.length === WRITES_MAX) writes.shift()
           writes.push(write)
         },
       ),
@@ -58,7 +58,7 @@ export function createDiskTimes(registry: Registry): DiskTimes {
       ),
       close: work.timed(() => port.close()),
     }),
-    latestWrites: () => writes.slice(-WRITES_MAX),
+    latestWrites: () => writes,
     longestMs: () => work.longestMs(),
   }
 }
