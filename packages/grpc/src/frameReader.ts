@@ -1,3 +1,4 @@
+import { getU32 } from '@kvorum/model'
 import { CODE, ConnectionError, FRAME_BYTES_MAX, FRAME_HEAD_BYTES } from './frames.js'
 
 /** Takes a frame, whose payload is `bytes` from `start` to `end`: a view of what the socket gave. */
@@ -50,7 +51,7 @@ export class FrameReader {
   }
 
   #pass(bytes: Buffer, at: number, end: number): void {
-    const stream = bytes.readUInt32BE(at + 5) & 0x7fff_ffff
+    const stream = getU32(bytes, at + 5) & 0x7fff_ffff
     this.#sink.frame(bytes[at + 3]!, bytes[at + 4]!, stream, bytes, at + FRAME_HEAD_BYTES, end)
   }
 }

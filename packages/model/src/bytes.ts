@@ -77,3 +77,16 @@ export function copyPart(source: Uint8Array, start: number, end: number): Buffer
   copyInto(copy, 0, source, start, end)
   return copy
 }
+
+/** Big-endian; returns where it ends. It must fit. In Node.js 20 the methods of a Buffer are never inlined, and this is. */
+export function putU32(bytes: Uint8Array, at: number, value: number): number {
+  bytes[at] = value >>> 24
+  bytes[at + 1] = value >>> 16
+  bytes[at + 2] = value >>> 8
+  bytes[at + 3] = value
+  return at + 4
+}
+
+/** Reads what `putU32` writes. The four bytes must be there. */
+export const getU32 = (bytes: Uint8Array, at: number): number =>
+  ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0

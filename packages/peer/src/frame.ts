@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { asBuffer, checksumOf, LIMITS, MalformedError } from '@kvorum/model'
+import { asBuffer, checksumOf, LIMITS, MalformedError, getU32, putU32 } from '@kvorum/model'
 import { decodeParcels, encodeParcel, encodePiece } from './codec.js'
 import { PlainWriter } from './plainWriter.js'
 import { PieceGatherer, type ReplyPiece } from './replyPieces.js'
@@ -81,11 +81,11 @@ function frameOf(messages: number, bytes: number): Uint8Array {
   const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payloadBytes)
   frame[0] = MAGIC
   frame[1] = FRAME_FORMAT
-  frame.writeUInt32BE(payloadBytes, 2)
+  putU32(frame, 2, payloadBytes)
   frame[FRAME_HEADER_BYTES] = 0xdd
-  frame.writeUInt32BE(messages, FRAME_HEADER_BYTES + 1)
+  putU32(frame, FRAME_HEADER_BYTES + 1, messages)
   writer.moveTo(frame, FRAME_HEADER_BYTES + LIST_HEADER_BYTES, bytes)
-  frame.writeUInt32BE(payloadChecksum(frame), 6)
+  putU32(frame, 6, payloadChecksum(frame))
   return frame
 }
 
@@ -165,7 +165,7 @@ function frameBytes(head: Buffer, length: number): number | null {
   if ((length > 0 && head[0] !== MAGIC) || (length > 1 && head[1] !== FRAME_FORMAT))
     throw new MalformedError('unknown frame format')
   if (length < FRAME_HEADER_BYTES) return null
-  const payload = head.readUInt32BE(2)
+  const payload = getU32(head, 2)
   if (payload > LIMITS.frameBytesMax) throw new MalformedError(`a frame of ${payload} bytes is too large`)
   return FRAME_HEADER_BYTES + payload
 }
@@ -173,7 +173,7 @@ function frameBytes(head: Buffer, length: number): number | null {
 /** Not a spread: a frame can hold more messages than a call can have arguments. */
 function append(parcels: Parcel[], frame: Buffer, pieces: PieceGatherer): void {
   const payload = frame.subarray(FRAME_HEADER_BYTES)
-  if (payloadChecksum(frame) !== frame.readUInt32BE(6)) throw new MalformedError('frame checksum mismatch')
+  if (payloadChecksum(frame) !== getU32(frame, 6)) throw new MalformedError('frame checksum mismatch')
   for (const parcel of decodeParcels(payload)) {
     const whole = parcel.kind === 'replyPiece' ? pieces.take(parcel) : parcel
     if (whole !== null) parcels.push(whole)

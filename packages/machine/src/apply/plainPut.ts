@@ -10,6 +10,7 @@ import {
   rangeContains,
   type Term,
   type WatchEvent,
+  putU32,
 } from '@kvorum/model'
 import { type Overlay, overlayLook, WRITE_OVERHEAD_BYTES } from '../rows/overlay.js'
 import {
@@ -188,7 +189,7 @@ function writeHistory(
   const valueAt = free + rowKeyBytes
   block[free] = TABLES.history
   writePosition(block, free + 1, revision, false)
-  block.writeUInt32BE(0, free + 1 + POSITION_BYTES)
+  putU32(block, free + 1 + POSITION_BYTES, 0)
   writeKey(block, free + 1 + POSITION_BYTES + NUMBER_BYTES, put)
   block[valueAt + SEAL_BYTES] = HISTORY_OF_PUT
   const prevAt = writeVarint(block, valueAt + SEAL_BYTES + 1, old?.mod ?? 0)

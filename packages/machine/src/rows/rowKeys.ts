@@ -11,6 +11,7 @@ import {
   type Revision,
   sessionId,
   type SessionId,
+  putU32,
 } from '@kvorum/model'
 
 /**
@@ -175,8 +176,8 @@ export function writePosition(row: Buffer, at: number, position: number, descend
   assert(Number.isSafeInteger(position) && position >= 0, () => `${position} is not a position`)
   const high = Math.floor(position / 2 ** 32)
   const low = position >>> 0
-  row.writeUInt32BE(descending ? ~high >>> 0 : high, at)
-  row.writeUInt32BE(descending ? ~low >>> 0 : low, at + 4)
+  putU32(row, at, descending ? ~high >>> 0 : high)
+  putU32(row, at + 4, descending ? ~low >>> 0 : low)
 }
 
 export const readDescending = (row: Uint8Array, at: number): number => {

@@ -1,4 +1,4 @@
-import { type Checksum, checksumOf, MalformedError } from '@kvorum/model'
+import { type Checksum, checksumOf, MalformedError, getU32, putU32 } from '@kvorum/model'
 import { CorruptRecordError } from './corrupt.js'
 import { checksumOfPieces } from './piecesChecksum.js'
 
@@ -9,11 +9,14 @@ import { checksumOfPieces } from './piecesChecksum.js'
 export const SEAL_BYTES = 5
 const ROW_FORMAT = 1
 
+const crcOfRow = (checksum: Checksum, rowKey: Uint8Array, row: Uint8Array): number =>
+  checksumOf(checksum, row, 4, row.length, checksumOf(checksum, rowKey, 0, rowKey.length, 0))
+
 /** Finishes a row whose first SEAL_BYTES bytes were left free; the CRC also stands for the row in the digest. */
 export function sealRow(checksum: Checksum, rowKey: Uint8Array, row: Buffer): number {
   row[4] = ROW_FORMAT
-  const crc = checksum(row.subarray(4), checksum(rowKey))
-  row.writeUInt32BE(crc, 0)
+  const crc = crcOfRow(checksum, rowKey, row)
+  putU32(row, 0, crc)
   return crc
 }
 
@@ -33,14 +36,13 @@ export function sealInBlock(
     end,
     checksumOf(checksum, block, keyStart, valueStart, 0),
   )
-  block.writeUInt32BE(crc, valueStart)
+  putU32(block, valueStart, crc)
   return crc
 }
 
 export function checkSeal(checksum: Checksum, rowKey: Uint8Array, row: Uint8Array): void {
   if (row.length < SEAL_BYTES) throw new CorruptRecordError(rowKey, `${row.length} bytes are not a row`)
-  const stored = ((row[0]! << 24) | (row[1]! << 16) | (row[2]! << 8) | row[3]!) >>> 0
-  if (stored !== checksum(row.subarray(4), checksum(rowKey))) {
+  if (getU32(row, 0) !== crcOfRow(checksum, rowKey, row)) {
     throw new CorruptRecordError(rowKey, 'checksum mismatch')
   }
   if (row[4] !== ROW_FORMAT) throw new MalformedError(`row format ${row[4]} is not known`)

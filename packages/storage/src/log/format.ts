@@ -1,5 +1,14 @@
 import { crc32 } from 'node:zlib'
-import { asBuffer, checksumOf, clusterId, incarnation, kindTable, nodeId } from '@kvorum/model'
+import {
+  asBuffer,
+  checksumOf,
+  clusterId,
+  incarnation,
+  kindTable,
+  nodeId,
+  assert,
+  putU32,
+} from '@kvorum/model'
 import type { ClusterId, Incarnation, NodeId } from '@kvorum/model'
 
 /**
@@ -155,8 +164,9 @@ export const crcOf = (bytes: Buffer, start: number, end: number, seed: number): 
 
 /** A non-negative safe integer in eight bytes. */
 export function putU64(bytes: Buffer, offset: number, value: number): void {
-  bytes.writeUInt32BE(Math.floor(value / 2 ** 32), offset)
-  bytes.writeUInt32BE(value % 2 ** 32, offset + 4)
+  assert(value >= 0, () => `${value} cannot be written to the log`)
+  putU32(bytes, offset, Math.floor(value / 2 ** 32))
+  putU32(bytes, offset + 4, value >>> 0)
 }
 
 /** May exceed 2^53 where the bytes are damaged; callers check with `Number.isSafeInteger`. */

@@ -1,4 +1,4 @@
-import { assert, unreachable } from '@kvorum/model'
+import { assert, unreachable, putU32 } from '@kvorum/model'
 import type {
   BootIdentity,
   Entry,
@@ -140,7 +140,7 @@ export function putPayload(bytes: Buffer, offset: number, item: LogItem): void {
       putU64(bytes, offset, item.below)
       return
     case 'level':
-      bytes.writeUInt32BE(item.level, offset)
+      putU32(bytes, offset, item.level)
       return
     case 'removed':
     case 'admitted':
@@ -160,14 +160,17 @@ function putRun(bytes: Buffer, offset: number, item: EntriesItem): void {
   const first = item.entries[item.from]!
   putU64(bytes, offset, first.index)
   putU64(bytes, offset + 8, first.term)
-  bytes.writeUInt32BE(item.to - item.from, offset + 16)
+  putU32(bytes, offset + 16, item.to - item.from)
   let at = offset + RUN_HEADER_BYTES
   for (let i = item.from; i < item.to; i++) {
     const { kind, time, data } = item.entries[i]!
     assert(Number.isInteger(time) && time >= 0 && time < 2 ** 48, () => `${time} is not a valid entry time`)
     bytes[at] = ENTRY_KINDS[kind]
-    bytes.writeUIntBE(time, at + 1, 6)
-    bytes.writeUInt32BE(data.length, at + 7)
+    const high = Math.floor(time / 2 ** 32)
+    bytes[at + 1] = high >>> 8
+    bytes[at + 2] = high
+    putU32(bytes, at + 3, time >>> 0)
+    putU32(bytes, at + 7, data.length)
     bytes.set(data, at + ENTRY_HEADER_BYTES)
     at += ENTRY_HEADER_BYTES + data.length
   }
