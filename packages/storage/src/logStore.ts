@@ -1,6 +1,7 @@
 import type { GroupId, Index } from '@kvorum/model'
 import { DiskError, isNoSpace } from './disk.js'
 import type { Disk, DiskFile, DiskOp } from './disk.js'
+import { RECORD_HEADER_BYTES } from './log/format.js'
 import type { LogIdentity } from './log/format.js'
 import { planBatch, planCover } from './log/plan.js'
 import type { LogBatch } from './log/plan.js'
@@ -204,8 +205,8 @@ export async function openLog(
   glance: Glance | null = null,
 ): Promise<OpenedLog> {
   const files = await disk.list()
-  const isSame = glance !== null && JSON.stringify(files) === JSON.stringify(glance.files)
-  const known = isSame && expected === null ? glance.recovered : null
+  const known =
+    expected === null && glance !== null && (await isCurrent(disk, files, glance)) ? glance.recovered : null
   const recovered = known ?? (await recoverAsync(files, disk.read.bind(disk), expected, options))
   if (recovered.kind === 'refused') return { kind: 'refused', reason: recovered.reason }
   await disk.run(recovered.repairs)
@@ -213,6 +214,19 @@ export async function openLog(
   const store = new LogStore(disk, recovered.log)
   await store.restoreReserve()
   return { kind: 'recovered', store, recovered }
+}
+
+/** Whether nothing was written since. A write into padding leaves the sizes of the files as they were. */
+async function isCurrent(disk: Disk, files: readonly DiskFile[], glance: Glance): Promise<boolean> {
+  if (glance.recovered === null || JSON.stringify(files) !== JSON.stringify(glance.files)) return false
+  for (const { found, decision, file, offset } of glance.recovered.findings) {
+    if (decision === 'use' || found === 'foreignFile') continue
+    // What looked like damage may have been a write that was under way.
+    if (found !== 'padding') return false
+    const next = await disk.read(file, offset, RECORD_HEADER_BYTES)
+    if (next.some(byte => byte !== 0)) return false
+  }
+  return true
 }
 
 /** The store of a directory that `openLog` found fresh. */

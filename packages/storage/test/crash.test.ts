@@ -3,7 +3,18 @@ import { confirm, createLog, MemoryDisk, planBatch, planCover, planPurge, releas
 import type { DiskOp, LogState } from '@kvorum/storage'
 import { applyBatch, copyModel, emptyModel, modelView, randomBatch, release } from './model.js'
 import type { Model } from './model.js'
-import { chance, IDENTITY, newCipher, OPTIONS, pick, purgeOps, recoverDisk, reopen, viewOf } from './rig.js'
+import {
+  chance,
+  IDENTITY,
+  newCipher,
+  OPTIONS,
+  PADDED,
+  pick,
+  purgeOps,
+  recoverDisk,
+  reopen,
+  viewOf,
+} from './rig.js'
 import type { View } from './rig.js'
 
 const SHAPE = { groups: 4, entryBytesMax: 300 }
@@ -97,9 +108,10 @@ function parse(text: string): Model['groups'] extends Map<unknown, { entries: (i
 
 t.test('a crash at every operation loses nothing that was acknowledged (I11, I18)', async t => {
   let crashes = 0
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = 1; seed <= 60; seed++) {
     const random = chance(seed)
-    options = seed % 4 === 0 ? { ...OPTIONS, cipher: newCipher() } : OPTIONS
+    const plain = seed > 40 ? PADDED : OPTIONS
+    options = seed % 4 === 0 ? { ...plain, cipher: newCipher() } : plain
     let life: Life = { disk: new MemoryDisk(), log: createLog(IDENTITY, options), model: emptyModel() }
     for (let turn = 0; turn < 40; turn++) {
       const { ops, after } = nextStep(life, random)

@@ -131,7 +131,7 @@ t.test('tornTail: cut as a whole batch, durably', async t => {
       { kind: 'sync', file },
     ])
     const recovered = note(recoverDisk(torn))
-    t.same(found(recovered), ['tornTail'])
+    t.same(found(recovered), [zeros[1] - zeros[0] === full - start ? 'padding' : 'tornTail'])
     t.same(corruptOf(recovered), [null, null])
     t.same(viewOf(torn, reopen(torn).log), good)
   }
@@ -145,7 +145,7 @@ t.test('zero bytes never parse as records', async t => {
     { kind: 'sync', file },
   ])
   const recovered = note(recoverDisk(disk))
-  t.same(found(recovered), ['tornTail'])
+  t.same(found(recovered), ['padding'])
   t.equal((recovered as Recovered & { kind: 'recovered' }).log.segments[0]!.bytes, log.segments[0]!.bytes)
 })
 

@@ -41,6 +41,9 @@ export const OPTIONS: Partial<LogOptions> = {
   moveBytesMax: 1500,
 }
 
+/** Nearly every batch is written into padding. */
+export const PADDED: Partial<LogOptions> = { ...OPTIONS, paddingBytes: 4096, padAfterBatches: 0 }
+
 /** The same each time, so that the files of tests are. */
 export const newCipher = (number = 1): DiskCipher =>
   new DiskCipher({ number, secret: Buffer.alloc(SECRET_BYTES, number) })

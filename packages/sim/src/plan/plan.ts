@@ -120,6 +120,8 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
     },
     log: {
       segmentBytes: tuning.segmentBytes,
+      paddingBytes: 2_048,
+      padAfterBatches: 2,
       reserveBytes: 4_096,
       pinnedSegmentsMax: own.pick([1, 2, 4]),
       moveBytesMax: own.pick([200, 5_000, 1_000_000]),

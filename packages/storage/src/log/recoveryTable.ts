@@ -23,6 +23,7 @@ interface RecoveryRow {
 export const RECOVERY_TABLE = {
   emptyDirectory: row('use', 'A new directory. A wiped one is told from it by the other members.'),
   cleanEnd: row('use', 'The newest segment ends with a whole batch.'),
+  padding: row('cut', 'Only zeros follow the last whole batch: a busy log writes them ahead.'),
   tornTail: row(
     'cut',
     'No later batch names an offset behind the damage, so the damaged batch was the last one and its sync ' +

@@ -82,8 +82,9 @@ export function scanSegment(replay: Replay, segment: SegmentBytes, known: number
 }
 
 function tornTail(replay: Replay, segment: SegmentBytes, at: number, lastStart: number): ScanEnd {
-  const bytes = segment.bytes.length - at
-  replay.findings.push(finding('tornTail', segment.file, at, `${bytes} bytes`))
+  const tail = segment.bytes.subarray(at)
+  const found = tail.every(byte => byte === 0) ? 'padding' : 'tornTail'
+  replay.findings.push(finding(found, segment.file, at, `${tail.length} bytes`))
   return { end: at, lastStart, loose: false }
 }
 

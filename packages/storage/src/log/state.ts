@@ -6,6 +6,7 @@ import type { LogIdentity } from './format.js'
 import { appendRun, createGroupLog, moveRun, setBase, setHardState } from './groupLog.js'
 import type { GroupLog } from './groupLog.js'
 import type { PeerRecord } from './items.js'
+import type { Padding } from './padding.js'
 import type { Row } from './rows.js'
 
 /** What is on disk, known without reading it again; and the one write that is under way. */
@@ -19,6 +20,9 @@ export interface LogState {
   chain: number
   /** A later record names an offset beyond the last batch: the log may idle. */
   covered: boolean
+  padding: Padding | null
+  /** Small batches in a row, since the log was last idle. */
+  smallBatches: number
   /** What the newest purge record says; 1 before the first. */
   purgedBelow: number
   readonly groups: Map<GroupId, GroupLog>
@@ -48,6 +52,9 @@ export interface LogOptions {
   /** A segment that a batch would push beyond this is closed. A larger batch gets a segment of its own. */
   readonly segmentBytes: number
   readonly reserveBytes: number
+  /** Zeros written ahead at a time, and after how many small batches in a row; see padding.ts. */
+  readonly paddingBytes: number
+  readonly padAfterBatches: number
   /** Old segments that lagging groups may pin before their entries are written again further on. */
   readonly pinnedSegmentsMax: number
   /** Entry bytes written again in one step; more wait for the next step. */
@@ -59,6 +66,8 @@ export interface LogOptions {
 export const LOG_OPTIONS: LogOptions = {
   segmentBytes: LIMITS.segmentBytes,
   reserveBytes: LIMITS.reserveBytes,
+  paddingBytes: 64 * 1024,
+  padAfterBatches: 32,
   pinnedSegmentsMax: 4,
   moveBytesMax: 8 * 1024 * 1024,
   cipher: null,
@@ -68,12 +77,16 @@ export const LOG_OPTIONS: LogOptions = {
 export interface Planned {
   readonly effects: readonly LogEffect[]
   readonly roll: { readonly number: number; readonly bytes: number } | null
-  readonly end: { readonly bytes: number; readonly nextRecord: number; readonly chain: number } | null
+  readonly end: LogEnd | null
   readonly covered: boolean
   /** Segments below this were removed. */
   readonly removedBelow: number | null
   readonly reserve: number | null
   readonly cleanup: readonly DiskOp[]
+}
+
+interface LogEnd extends Readonly<Pick<LogState, 'nextRecord' | 'chain' | 'padding' | 'smallBatches'>> {
+  readonly bytes: number
 }
 
 /** One record as it changes the state: the same for a batch that became durable and for one read at the start. */
@@ -114,6 +127,8 @@ export function createLog(identity: LogIdentity, options: Partial<LogOptions> = 
     nextRecord: 1,
     chain: 0,
     covered: true,
+    padding: null,
+    smallBatches: 0,
     purgedBelow: 1,
     groups: new Map(),
     boot: null,

@@ -1,4 +1,4 @@
-import { assert, unreachable } from '@kvorum/model'
+import { assert, unreachable, putU32 } from '@kvorum/model'
 import type { DiskOp } from '../disk.js'
 import type { DiskCipher } from '../encryption/cipher.js'
 import {
@@ -18,6 +18,7 @@ import type { RecordKind } from './format.js'
 import { putWritten, writtenAs } from './encryptedEntries.js'
 import { BEGIN_BYTES, COVER_BYTES, itemGroup } from './items.js'
 import type { LogItem } from './items.js'
+import { isSmall, paddingLeft, removePadding, zerosAfter } from './padding.js'
 import type { LogEffect, LogState, Planned, SegmentNames } from './state.js'
 import { applyEffect, currentSegment } from './state.js'
 
@@ -40,6 +41,8 @@ interface Cursor {
   readonly file: string
   readonly start: number
   readonly salt: number
+  /** At the end of `bytes`. */
+  readonly zeros: number
   at: number
   nextRecord: number
   chain: number
@@ -53,24 +56,26 @@ export function writeBatch(log: LogState, plan: BatchPlan): DiskOp[] {
     (sum, item) => sum + RECORD_OVERHEAD_BYTES + writtenAs(item, log.options.cipher).length,
     0,
   )
-  const target = targetSegment(log, size + RECORD_OVERHEAD_BYTES + BEGIN_BYTES)
-  const cursor = openCursor(log, target, size + RECORD_OVERHEAD_BYTES + BEGIN_BYTES)
+  const total = size + RECORD_OVERHEAD_BYTES + BEGIN_BYTES
+  const target = targetSegment(log, total)
+  const cursor = openCursor(log, target, total, target.roll ? 0 : zerosAfter(log, target.offset, total))
   putBegin(cursor, size, plan.items.length)
   const effects = plan.items.map(item => putItem(cursor, item, log.options.cipher))
-  log.planned = plannedAt(cursor, target, effects, false, plan.removedBelow)
+  log.planned = plannedAt(log, cursor, target, effects, false, plan.removedBelow)
   return opsOf(log, target, cursor, plan.after)
 }
 
-/** The record that a log writes when it falls idle, so that its last batch is known to have been synced. */
+/** The record that a log writes when it falls idle, so that its last batch is known to have been synced. The padding goes. */
 export function writeCover(log: LogState): DiskOp[] {
   assertIdle(log)
   const size = RECORD_OVERHEAD_BYTES + COVER_BYTES
   const target = targetSegment(log, size)
-  const cursor = openCursor(log, target, size)
+  const cursor = openCursor(log, target, size, 0)
   const offset = cursor.start
   putRecord(cursor, 'cover', 0, COVER_BYTES, at => putWatermark(cursor, at, offset, COVER_BYTES))
-  log.planned = plannedAt(cursor, target, [], true, null)
-  return opsOf(log, target, cursor, [])
+  log.planned = plannedAt(log, cursor, target, [], true, null)
+  const padding = target.roll ? null : paddingLeft(log, cursor.file, offset + size, 0)
+  return opsOf(log, target, cursor, removePadding(padding))
 }
 
 /** All operations of the last plan have succeeded. */
@@ -83,6 +88,8 @@ export function confirm(log: LogState): void {
     log.segments.at(-1)!.bytes = planned.end.bytes
     log.nextRecord = planned.end.nextRecord
     log.chain = planned.end.chain
+    log.padding = planned.end.padding
+    log.smallBatches = planned.end.smallBatches
     log.covered = planned.covered
   }
   const { removedBelow } = planned
@@ -100,6 +107,7 @@ export function abandon(log: LogState): void {
   const { planned } = log
   assert(planned !== null, () => 'there is no planned write to abandon')
   log.cleanup = mergeCleanup(log.cleanup, planned.cleanup)
+  log.smallBatches = 0
   log.planned = null
 }
 
@@ -137,6 +145,7 @@ function targetSegment(log: LogState, size: number): Target {
   })
   const file = segmentName(segment)
   const ops: DiskOp[] = [
+    ...removePadding(log.padding),
     { kind: 'create', file },
     { kind: 'write', file, offset: 0, chunks: [header] },
     { kind: 'sync', file },
@@ -145,11 +154,14 @@ function targetSegment(log: LogState, size: number): Target {
   return { segment, offset: SEGMENT_HEADER_BYTES, chain, roll: true, ops }
 }
 
-function openCursor(log: LogState, target: Target, size: number): Cursor {
+function openCursor(log: LogState, target: Target, size: number, zeros: number): Cursor {
   assert(target.offset + size <= SEGMENT_OFFSET_MAX, () => `a batch of ${size} bytes is too large`)
   const { file, salt } = namesOf(log, target.segment)
+  const bytes = scratchOf(log, size + zeros)
+  if (zeros > 0) bytes.fill(0, size)
   return {
-    bytes: scratchOf(log, size),
+    bytes,
+    zeros,
     file,
     segment: target.segment,
     start: target.offset,
@@ -174,24 +186,28 @@ function scratchOf(log: LogState, size: number): Buffer {
 }
 
 function plannedAt(
+  log: LogState,
   cursor: Cursor,
   target: Target,
   effects: readonly LogEffect[],
   covered: boolean,
   removedBelow: number | null,
 ): Planned {
-  const { file } = cursor
+  const { file, zeros, nextRecord, chain } = cursor
+  const bytes = cursor.start + cursor.at
+  const padding = covered || target.roll ? null : paddingLeft(log, file, bytes, zeros)
+  const smallBatches = !covered && isSmall(log, cursor.at) ? log.smallBatches + 1 : 0
   const cleanup: DiskOp[] = target.roll
     ? [{ kind: 'remove', file }, { kind: 'syncDirectory' }]
     : [
         { kind: 'truncate', file, length: target.offset },
         { kind: 'sync', file },
       ]
-  assert(cursor.at === cursor.bytes.length, () => 'a batch has a different length than computed')
+  assert(cursor.at + zeros === cursor.bytes.length, () => 'a batch has a different length than computed')
   return {
     effects,
     roll: target.roll ? { number: target.segment, bytes: SEGMENT_HEADER_BYTES } : null,
-    end: { bytes: cursor.start + cursor.at, nextRecord: cursor.nextRecord, chain: cursor.chain },
+    end: { bytes, nextRecord, chain, padding, smallBatches },
     covered,
     removedBelow,
     reserve: null,
@@ -223,22 +239,22 @@ function putRecord(
   assert(length <= PAYLOAD_BYTES_MAX, () => `a record of ${length} bytes is too large`)
   const { bytes, at } = cursor
   putU64(bytes, at + 4, cursor.nextRecord)
-  bytes.writeUInt32BE(RECORD_KINDS[kind] * 2 ** 24, at + 12)
+  putU32(bytes, at + 12, RECORD_KINDS[kind] * 2 ** 24)
   putU64(bytes, at + 16, group)
-  bytes.writeUInt32BE(length, at + 24)
-  bytes.writeUInt32BE(crcOf(bytes, at + 4, at + RECORD_HEADER_BYTES, cursor.salt), at)
+  putU32(bytes, at + 24, length)
+  putU32(bytes, at, crcOf(bytes, at + 4, at + RECORD_HEADER_BYTES, cursor.salt))
   const payload = at + RECORD_HEADER_BYTES
   put(payload)
   const end = payload + length
   cursor.chain = crcOf(bytes, at, end, cursor.chain)
-  cursor.at = bytes.writeUInt32BE(cursor.chain, end)
+  cursor.at = putU32(bytes, end, cursor.chain)
   cursor.nextRecord++
 }
 
 function putBegin(cursor: Cursor, size: number, records: number): void {
   const offset = cursor.start
   putRecord(cursor, 'begin', 0, BEGIN_BYTES, at => {
-    cursor.bytes.writeUInt32BE(size, at + 12)
+    putU32(cursor.bytes, at + 12, size)
     putU64(cursor.bytes, at + 16, records)
     putWatermark(cursor, at, offset, BEGIN_BYTES)
   })
@@ -247,9 +263,9 @@ function putBegin(cursor: Cursor, size: number, records: number): void {
 /** Segment and offset that were synced before; then, at the payload's end, a checksum of the payload alone. */
 function putWatermark(cursor: Cursor, at: number, offset: number, length: number): void {
   putU64(cursor.bytes, at, cursor.segment)
-  cursor.bytes.writeUInt32BE(offset, at + 8)
+  putU32(cursor.bytes, at + 8, offset)
   const end = at + length - 4
-  cursor.bytes.writeUInt32BE(crcOf(cursor.bytes, at, end, cursor.salt), end)
+  putU32(cursor.bytes, end, crcOf(cursor.bytes, at, end, cursor.salt))
 }
 
 function putItem(cursor: Cursor, item: LogItem, cipher: DiskCipher | null): LogEffect {
