@@ -3,6 +3,7 @@ import { hasReady, propose, takeReady, type Ready } from '@kvorum/raft'
 import { armGroup } from './arming.js'
 import { failCall, type Call } from './calls/calls.js'
 import { commandOf } from './calls/commands.js'
+import { callMoved } from './calls/moved.js'
 import { awaitLeader, enterStage, markProgress } from './calls/stages.js'
 import { routeMessages } from './consensus/consensus.js'
 import { mayBeInLog } from './members/levels.js'
@@ -20,6 +21,7 @@ import {
   stampUnused,
 } from './revisions/leaderRevisions.js'
 import { driveOracle } from './revisions/oracle.js'
+import { isFrozen } from './state/groupMachine.js'
 import { nodeOfReplica } from './state/membership.js'
 import { note, type Group, type Turn } from './state/state.js'
 import {
@@ -138,9 +140,17 @@ function takeProposing(turn: Turn, group: Group): Call[] {
       waitForLocks(turn, group, call)
     else if (group.revisions !== null && call.stamp === null && takesRevision(commandOf(call.request)))
       queueForRevision(turn, group, call)
+    else if (call.stamp !== null && call.request.kind === 'write' && isFrozen(group.machine))
+      turnAway(turn, group, call)
     else ready.push(call)
   }
   return ready
+}
+
+/** The shard was frozen while the write waited for its revision. Its entry would be refused, and might outlast the merge. */
+function turnAway(turn: Turn, group: Group, call: Call): void {
+  stampUnused(group, call)
+  callMoved(turn, group, call)
 }
 
 function entryOf({ state }: Turn, group: Group, call: Call): Uint8Array {

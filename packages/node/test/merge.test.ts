@@ -1,5 +1,6 @@
 import t from 'tap'
 import {
+  decodeShardCommand,
   encodeShardCommand,
   groupId,
   leaseId,
@@ -11,6 +12,7 @@ import {
   utf8,
   withHeader,
   type ClientRequest,
+  type Entry,
   type Op,
   type SessionId,
 } from '@kvorum/model'
@@ -142,13 +144,21 @@ t.test('Answers of a session and keys of a lease are merged all the way into the
   t.equal(valuesAt(node), 'a=1 k=1 x=once')
 })
 
+const isFreeze = ({ kind, data }: Entry): boolean =>
+  kind === 'normal' && decodeShardCommand(data).kind === 'freeze'
+
 t.test('Writes behind the freeze that never commit go to the merged shard', async t => {
   const { cluster, node } = started()
   const right = cluster.leaderOf(3)!.state.groups.get(groupId(3))!
   const isFrozen = (): boolean => right.machine.revisions.transactions.frozen === true
-  cluster.isLost = parcel =>
-    isFrozen() && parcel.kind === 'raft' && parcel.group === right.id && parcel.message.kind === 'appendReply'
-  node.request(merge(2, 3))
+  let freeze = Infinity
+  cluster.isLost = parcel => {
+    if (parcel.kind !== 'raft' || parcel.group !== right.id) return false
+    const { message } = parcel
+    if (message.kind === 'append') freeze = message.entries.findLast(isFreeze)?.index ?? freeze
+    return message.kind === 'appendReply' && message.prevIndex >= freeze
+  }
+  reply(cluster.ask(node, merge(2, 3)))
   const sent: [MiniNode, number][] = []
   while (!isFrozen()) {
     for (const each of cluster.nodes) sent.push([each, each.request(put('y', '2'))])
