@@ -47,6 +47,7 @@ export function createRaft(options: RaftOptions, initial: RaftInitial): Raft {
     random,
     electionTimeout: 0,
     electionDue: 0,
+    accepted: 0,
     contactAt: now,
     votes: new Map(),
     progress: new Map(),

@@ -30,10 +30,21 @@ export function onAppend(raft: Raft, message: Extract<Message, { kind: 'append' 
   const known = Math.max(0, raft.commit - prevIndex)
   const term = known === 0 ? prevTerm : (entries[known - 1] as Entry).term
   if (termAt(raft, prevIndex + known) !== term) return reject(raft, message)
+  if (isOnlyNews(raft, message)) return commitTo(raft, last)
   take(raft, entries, known)
   commitTo(raft, Math.min(message.commit, last))
   accept(raft, message, last)
 }
+
+/**
+ * It only says that what we have accepted is committed, so an answer would repeat the last one. If that one was lost, the leader
+ * asks again, which is then no news.
+ */
+const isOnlyNews = (
+  raft: Raft,
+  { entries, prevIndex, commit }: Extract<Message, { kind: 'append' }>,
+): boolean =>
+  entries.length === 0 && prevIndex === raft.accepted && prevIndex > raft.commit && commit >= prevIndex
 
 /** Takes in `entries` from position `start` on. Only a real conflict truncates: an old append may be repeated. */
 function take(raft: Raft, entries: readonly Entry[], start: number): void {
@@ -47,6 +58,7 @@ function take(raft: Raft, entries: readonly Entry[], start: number): void {
 }
 
 function accept(raft: Raft, { from, prevIndex }: { from: ReplicaId; prevIndex: Index }, match: Index): void {
+  raft.accepted = match
   sendIndex(raft, from, { kind: 'appendReply', prevIndex, rejected: false, match }, match)
 }
 
