@@ -30,9 +30,8 @@ function dueOf(state: NodeState, group: Group): Millis {
   return Math.min(own, nextLeaseDue(group))
 }
 
-/** Followers hear their leaders all the time: those whose timers were moved need not wake the node for it. */
+/** Timers are put off all the time, by every heartbeat and every commit: their old times need not wake the node. */
 export function skipMovedTimers({ state }: Turn): void {
-  if (!isCrowded(state)) return
   refreshTimers(state.timers, id => {
     const group = state.groups.get(id)
     return group === undefined ? Infinity : dueOf(state, group)

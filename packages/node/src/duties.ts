@@ -136,11 +136,9 @@ function isFitToLead({ state, now }: Turn, group: Group): boolean {
   if (group.revisions !== null && isCutOffFromOracle(state)) return false
   if (now - (group.applying.lacksRightSince ?? now) > state.options.electionTimeoutMs) return false
   const isOnly = state.shards.shards.length === 1
-  const together = isOnly ? [...state.groups.values()] : [group]
-  return together.every(
-    ({ quarantined, raft, checking }) =>
-      quarantined === null && !(isOnly && raft?.lost === true) && mayLead(checking, state.options, now),
-  )
+  const isFit = ({ quarantined, raft, checking }: Group): boolean =>
+    quarantined === null && !(isOnly && raft?.lost === true) && mayLead(checking, state.options, now)
+  return isOnly ? [...state.groups.values()].every(isFit) : isFit(group)
 }
 
 /** With a damaged log of the meta group a node never learns who leads it, and gets no revisions for its shards. */

@@ -38,6 +38,7 @@ import { heldShard } from './heldShards.js'
 import { Inbox } from './inbox.js'
 import { answersOf, joinFetches } from './jointFetch.js'
 import type { ClockPort, LogPort, NodeLogger, StorePort, TransportPort } from './ports.js'
+import { Rounds } from './rounds.js'
 import { addTimes, endTimes, type Reply } from './stageTimes.js'
 import { TurnMeter } from './turnMeter.js'
 import { TurnPace } from './turnPace.js'
@@ -104,7 +105,7 @@ export class NodeRuntime implements KvNode {
   #nextRequest = 1
   #nextStream = 1
   #nextHold = 1
-  #scheduled: NodeJS.Immediate | null = null
+  readonly #rounds = new Rounds(() => this.#round())
   /** When the node wants a turn without news. */
   #dueAt: Millis = Infinity
   #timer: NodeJS.Timeout | null = null
@@ -307,14 +308,14 @@ export class NodeRuntime implements KvNode {
 
   #put(input: Input): void {
     if (this.#closed || this.#failed) return
-    const isAlone = this.#inbox.length === 0 && this.#scheduled === null
+    const isAlone = this.#inbox.length === 0 && !this.#rounds.isPlanned
     this.#inbox.put(input)
     if (isAlone && !needsTurn(this.#state, input)) return
-    this.#scheduled ??= setImmediate(this.#nextRound)
+    if (this.#requests.size + this.#state.calls.ofPeers <= 1) this.#rounds.soon()
+    else this.#rounds.afterSockets()
   }
 
   #round(): void {
-    this.#scheduled = null
     const { clock } = this.#options
     const until = clock.monotonic() + BACKLOG_MS
     for (let i = 0; i < TURNS_IN_A_ROW || (this.#inbox.isLong && clock.monotonic() < until); i++) {
@@ -325,10 +326,8 @@ export class NodeRuntime implements KvNode {
         return
       }
     }
-    this.#scheduled ??= setImmediate(this.#nextRound)
+    this.#rounds.afterSockets()
   }
-
-  readonly #nextRound = (): void => this.#round()
 
   /** One turn and its orders; whether it wants another at once. */
   #run(take: (input: TurnInput) => Orders): boolean {
@@ -492,7 +491,7 @@ export class NodeRuntime implements KvNode {
       if (this.#dueAt > this.#options.clock.monotonic()) this.#arm()
       else {
         this.#timer = null
-        this.#scheduled ??= setImmediate(this.#nextRound)
+        this.#rounds.afterSockets()
       }
     }, Math.ceil(delay))
   }
@@ -500,7 +499,7 @@ export class NodeRuntime implements KvNode {
   #disarm(): void {
     if (this.#timer !== null) clearTimeout(this.#timer)
     if (this.#coverTimer !== null) clearTimeout(this.#coverTimer)
-    if (this.#scheduled !== null) clearImmediate(this.#scheduled)
+    this.#rounds.cancel()
   }
 
   #fail(reason: string): void {

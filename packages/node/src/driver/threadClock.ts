@@ -1,5 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 
+const ZERO = '0'.charCodeAt(0)
+
 /**
  * Microseconds of CPU time that this thread has used. Linux keeps them per thread, to a millisecond or so, in a
  * file that takes two microseconds to read. Null elsewhere: what a process is told of itself includes its helpers
@@ -12,7 +14,10 @@ export class ThreadClock {
   now(): number | null {
     if (this.#file === null) return null
     const length = readSync(this.#file, this.#buffer, 0, this.#buffer.length, 0)
-    return Number(this.#buffer.toString('latin1', 0, length).split(' ', 1)[0]) / 1_000
+    let nanoseconds = 0
+    for (let at = 0; at < length && this.#buffer[at]! >= ZERO; at++)
+      nanoseconds = nanoseconds * 10 + this.#buffer[at]! - ZERO
+    return nanoseconds / 1_000
   }
 
   close(): void {

@@ -47,8 +47,9 @@ export function driveOrphans(turn: Turn, group: Group): void {
   const { orphans } = group
   const { prepared, records } = group.machine.revisions.transactions
   if (!leads(group) || (prepared.length === 0 && records.length === 0)) {
-    orphans.held.clear()
-    orphans.records.clear()
+    // Clearing allocates, even if the map is empty.
+    if (orphans.held.size > 0) orphans.held.clear()
+    if (orphans.records.size > 0) orphans.records.clear()
     return
   }
   const starts = presentStarts(turn.state)
