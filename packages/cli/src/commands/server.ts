@@ -1,10 +1,10 @@
-import { setFlagsFromString } from 'node:v8'
 import { asNodeTells, isText } from '../byteText.js'
 import type { Command } from '../command.js'
 import { GOES_ON } from '../exitStatus.js'
 import { ENDS_WITH_INPUT } from '../dev/environment.js'
 import { loadServer } from '../loadServer.js'
 import { registryOver } from '../registry.js'
+import { tuneEngine } from '../tuneEngine.js'
 
 /** As the server itself ends for flags that it does not take. */
 const REFUSED = 2
@@ -27,11 +27,7 @@ export const server: Command = {
       createNode: createClusterNode,
       openRegistry: registryOver(io),
     })
-    // What waits a moment for the disk outlives V8's young generation; by default the old one may grow to four times what is
-    // live before such garbage is looked for. Not before: what is loaded is no garbage.
-    setFlagsFromString('--heap-growing-percent=200')
-    // After some quiet seconds V8 would forget code that it has compiled, and the first requests of the next load would pay for it.
-    setFlagsFromString('--no-flush-bytecode')
+    tuneEngine()
     return GOES_ON
   },
 }
