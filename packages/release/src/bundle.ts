@@ -1,6 +1,8 @@
 import { mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { build, type BuildOptions, type OutputFile, type Plugin } from 'esbuild'
+import { onFirstUse } from './onFirstUse.js'
+import { bundleRareLibraries, rareLibrariesAsFiles } from './rareLibraries.js'
 import { replaceFile } from './replaceFile.js'
 
 /** What has native code stays outside; it comes with the package that has it. */
@@ -67,10 +69,15 @@ export async function bundle(root: string, out: string): Promise<readonly string
     ...common,
     entryPoints: {
       ...entriesOf(ROOMS.filter(room => room !== WHOLE)),
-      main: compiled('cli/dist/main.js'),
       embed: compiled('embed/dist/index.js'),
     },
     plugins: [roomsAsFiles],
+  })
+  const main = await build({
+    ...common,
+    entryPoints: { main: compiled('cli/dist/main.js') },
+    // `kvorum server` has no use for the client.
+    plugins: [onFirstUse([{ name: '@kvorum/client', file: 'client.cjs' }]), roomsAsFiles],
   })
   const testing = await build({
     ...common,
@@ -84,7 +91,7 @@ export async function bundle(root: string, out: string): Promise<readonly string
     ...common,
     entryPoints: entriesOf([WHOLE]),
     banner: { js: common.banner.js + LOCAL_BUFFER },
-    plugins: [onDemandAsFile],
+    plugins: [onDemandAsFile, ...rareLibrariesAsFiles],
   })
   const onDemand = await build({
     ...common,
@@ -93,7 +100,14 @@ export async function bundle(root: string, out: string): Promise<readonly string
     minify: true,
     mainFields: ['module', 'main'],
   })
-  const builds = [parts, testing, whole, onDemand]
+  const builds = [
+    parts,
+    main,
+    testing,
+    whole,
+    onDemand,
+    ...(await bundleRareLibraries(compiled(WHOLE), common)),
+  ]
   const outputFiles = builds.flatMap(built => built.outputFiles)
   const workers = await Promise.all(
     workersIn(outputFiles).map(name =>

@@ -14,6 +14,7 @@ import { writeTypes, writeTypesBeside } from './types.js'
  *     dist/main.cjs            the command; the server and the client are files of their own, loaded where they are needed
  *     dist/console.html.gz     the page at /console
  *     dist/openTelemetry.cjs   sends traces; loaded by servers that do
+ *     dist/library-*.cjs       libraries that few servers need
  *     dist/client.d.ts         types of the client, for ES modules; .d.cts for CommonJS
  *     dist/embed.cjs           a node in the program's own process, with its types
  *     dist/testing.cjs         a simulated cluster for a program's tests, with its types

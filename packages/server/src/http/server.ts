@@ -80,6 +80,7 @@ export async function createMetricsHttp(edge: Edge): Promise<HttpFront> {
 function createApp(): FastifyInstance {
   const app = fastify({
     logger: false,
+    schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
     rewriteUrl: request => routedPath((request.url ?? '/').replace(/^\/v3beta\//, '/v3/')),
     // A stream's request may take as long as it likes; the headers and other bodies may not (see body.ts).
     requestTimeout: 0,
@@ -89,6 +90,11 @@ function createApp(): FastifyInstance {
   })
   takeAnyBody(app)
   return app
+}
+
+/** Routes check their own input, so Fastify need not load its schema compilers. */
+function noSchemas(): never {
+  throw new Error('a route has a Fastify schema, but no schema compiler is set up')
 }
 
 /** From when clients are to go elsewhere, an answer is the last on its connection. */
