@@ -108,9 +108,15 @@ export class Session {
   }
 
   /** `headers`: what else goes with the call. */
-  async metadata(...headers: (Readonly<Record<string, string>> | null | undefined)[]): Promise<Metadata> {
+  metadata(
+    ...headers: (Readonly<Record<string, string>> | null | undefined)[]
+  ): Metadata | Promise<Metadata> {
     const metadata = new Metadata()
     for (const some of headers) for (const name in some) metadata.set(name, some[name]!)
+    return this.#auth === null ? metadata : this.#withToken(metadata)
+  }
+
+  async #withToken(metadata: Metadata): Promise<Metadata> {
     const token = await this.#current()
     if (token !== null && token !== '') metadata.set('token', token)
     return metadata

@@ -11,6 +11,8 @@ import type { Pick } from './servers/strategy.js'
 /** Calls that have chosen a server are sent to it within this time. */
 const RETIRED_MS = 10_000
 
+const NONE: ReadonlySet<Target> = new Set()
+
 export interface EndpointsOptions {
   readonly connectTimeoutMs: number
   /** Of those that are equally good. */
@@ -47,17 +49,29 @@ export class Endpoints {
   }
 
   /** A connected server. Rejects (not sent, retryable) when each was tried and none connects. */
-  async acquire(timeoutMs = Infinity, route: Route | null = null): Promise<Target> {
+  acquire(timeoutMs = Infinity, route: Route | null = null): Target | Promise<Target> {
+    const first = this.#pick(NONE, route)
+    return first?.state === connectivityState.READY
+      ? this.#take(first, route)
+      : this.#connect(first, timeoutMs, route)
+  }
+
+  async #connect(first: Target | null, timeoutMs: number, route: Route | null): Promise<Target> {
     const { discovery } = this.#options
     const failures: string[] = []
     const tried = new Set<Target>()
-    let target = await this.#reach(timeoutMs, route, tried, failures)
+    let target = await this.#reach(first, timeoutMs, route, tried, failures)
     if (target === null && discovery !== null) {
       const failure = await discovery.restart(this, Math.min(timeoutMs, this.#options.connectTimeoutMs))
       if (failure !== null) failures.push(failure)
-      target = await this.#reach(timeoutMs, route, tried, failures)
+      target = await this.#reach(this.#pick(tried, route), timeoutMs, route, tried, failures)
     }
     if (target === null) throw notConnected(`no server can be reached (${failures.join(', ')})`)
+    return this.#take(target, route)
+  }
+
+  #take(target: Target, route: Route | null): Target {
+    const { discovery } = this.#options
     if (discovery !== null && this.ask !== null) discovery.keep(this, this.ask)
     route?.goesTo(target)
     return target
@@ -65,20 +79,20 @@ export class Endpoints {
 
   /** One that was not tried before, or null. */
   async #reach(
+    first: Target | null,
     timeoutMs: number,
     route: Route | null,
     tried: Set<Target>,
     failures: string[],
   ): Promise<Target | null> {
     const ms = Math.min(timeoutMs, this.#options.connectTimeoutMs)
-    for (;;) {
-      const target = this.#pick(tried, route)
-      if (target === null) return null
+    for (let target = first; target !== null; target = this.#pick(tried, route)) {
       const failure = await target.ready(ms)
       if (failure === null) return target
       failures.push(failure)
       tried.add(target)
     }
+    return null
   }
 
   #pick(tried: ReadonlySet<Target>, route: Route | null): Target | null {

@@ -95,8 +95,8 @@ export class Keyspace {
 
   /** Resolves with null if the key does not exist. */
   async get(key: Bytes, options: ReadOptions & CallOptions = {}): Promise<Entry | null> {
-    const { entries } = await this.range({ key }, options)
-    return entries[0] ?? null
+    const answer = await this.#channel.unary(METHODS.range, rangeRequest({ key }, options), 'read', options)
+    return rangeResult(answer).entries[0] ?? null
   }
 
   async range(keys: Keys, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {

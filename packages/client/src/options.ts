@@ -145,7 +145,8 @@ export function timeoutOf(settings: Settings, { timeoutMs }: CallOptions): numbe
 }
 
 export function retryOf(base: RetryPolicy, given: Partial<RetryPolicy> | undefined): RetryPolicy {
-  if (given !== undefined) checkNames('retry', given)
+  if (given === undefined) return base
+  checkNames('retry', given)
   const policy = { ...base, ...given }
   positive('retry.attemptsMax', policy.attemptsMax)
   positive('retry.initialMs', policy.initialMs)

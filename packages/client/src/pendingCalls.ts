@@ -13,8 +13,27 @@ export interface PendingCall {
 
 export const newCall = (): PendingCall => ({ aborted: null, cancel: null, mayHaveEffect: false })
 
-/** Rejects, and gives up what is out. */
-type Abort = (reason: unknown) => void
+/**
+ * A class, not a literal. V8 sees that literals of calls live long, and from then on makes them in the old generation, where
+ * each would keep all that belongs to its call alive until the next full collection.
+ */
+class Running implements PendingCall {
+  aborted: PendingCall['aborted'] = null
+  cancel: PendingCall['cancel'] = null
+  mayHaveEffect = false
+  readonly #fail: (reason: unknown) => void
+
+  constructor(fail: (reason: unknown) => void) {
+    this.#fail = fail
+  }
+
+  /** Rejects, and gives up what is out. */
+  abort(reason: unknown): void {
+    this.#fail(reason)
+    this.aborted = { reason }
+    this.cancel?.()
+  }
+}
 
 /**
  * The calls of one client: bounded in number, and given up together when the client closes, or one by one by
@@ -22,7 +41,7 @@ type Abort = (reason: unknown) => void
  */
 export class PendingCalls {
   readonly #max: number
-  readonly #calls = new IdMap<{ readonly call: PendingCall; readonly abort: Abort }>()
+  readonly #calls = new IdMap<Running>()
   #last = 0
   #closed = false
 
@@ -39,37 +58,29 @@ export class PendingCalls {
       return Promise.reject(new KvorumError('ERR_KV_TOO_MANY_REQUESTS', text, { retryable: true }))
     }
     return new Promise<Value>((resolve, reject) => {
-      const call = newCall()
       const id = (this.#last = (this.#last + 1) % 2 ** 31)
-      const abort = (reason: unknown): void => {
+      const fail = (reason: unknown): void => {
         release()
-        call.aborted = { reason }
-        call.cancel?.()
         reject(reason as Error)
       }
-      const onSignal = signal === undefined ? null : (): void => abort(signal.reason)
+      const call = new Running(fail)
+      const onSignal = signal === undefined ? null : (): void => call.abort(signal.reason)
       const release = (): void => {
         this.#calls.delete(id)
         if (onSignal !== null) signal!.removeEventListener('abort', onSignal)
       }
-      this.#calls.set(id, { call, abort })
+      this.#calls.set(id, call)
       if (onSignal !== null) signal!.addEventListener('abort', onSignal)
-      task(call).then(
-        value => {
-          release()
-          resolve(value)
-        },
-        (error: unknown) => {
-          release()
-          reject(error as Error)
-        },
-      )
+      task(call).then(value => {
+        release()
+        resolve(value)
+      }, fail)
     })
   }
 
   close(): void {
     this.#closed = true
-    for (const [, { call, abort }] of this.#calls.entries())
-      abort(closedError(call.mayHaveEffect ? 'unknown' : 'notApplied'))
+    for (const [, call] of this.#calls.entries())
+      call.abort(closedError(call.mayHaveEffect ? 'unknown' : 'notApplied'))
   }
 }

@@ -49,7 +49,7 @@ class OnceChannel implements Channel {
     return this.#inner.stream(method)
   }
 
-  async unary<Request, Response>(
+  unary<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
     kind: CallKind,
@@ -57,10 +57,23 @@ class OnceChannel implements Channel {
   ): Promise<Response> {
     if (method.path === METHODS.leases.path) return this.#leases(method, request, options)
     if (kind === 'read' || !WRITES.has(method.path)) return this.#inner.unary(method, request, kind, options)
+    return this.#write(method, request, options)
+  }
+
+  async #write<Request, Response>(
+    method: Method<Request, Response>,
+    request: Init<Request>,
+    options: CarriedOptions,
+  ): Promise<Response> {
     const { clock } = this.settings
     const deadline = clock.now() + timeoutOf(this.settings, options)
     const send = (timeoutMs: number, headers?: Headers): Promise<Response> =>
-      this.#inner.unary(method, request, kind, { ...options, timeoutMs, ...(headers && { headers }) })
+      this.#inner.unary(
+        method,
+        request,
+        'write',
+        Object.assign({}, options, headers ? { timeoutMs, headers } : { timeoutMs }),
+      )
     const place = await this.#sessions.begin(deadline, options)
     return place === null ? send(deadline - clock.now()) : this.#untilAnswered(send, place, deadline, options)
   }

@@ -7,24 +7,20 @@ import type { SessionLease } from './sessionLease.js'
  */
 export class WriteSession {
   readonly lease: SessionLease
-  readonly #id: bigint
-  /** In ascending order. */
+  readonly #id: string
   readonly #underWay = new Set<number>()
   #next = 1
+  /** The lowest that is under way, or `#next`. */
+  #oldest = 1
 
   constructor(id: bigint, lease: SessionLease) {
-    this.#id = id
+    this.#id = String(id)
     this.lease = lease
   }
 
   /** Servers keep no more answers than that, and all from the oldest write on that is under way. */
   get hasRoom(): boolean {
     return this.lease.isFresh && this.#next - this.#oldest < LIMITS.sessionRepliesMax
-  }
-
-  get #oldest(): number {
-    const [oldest = this.#next] = this.#underWay
-    return oldest
   }
 
   begin(): number {
@@ -36,6 +32,7 @@ export class WriteSession {
   /** The write will not be sent again. */
   end(sequence: number): void {
     this.#underWay.delete(sequence)
+    while (this.#oldest < this.#next && !this.#underWay.has(this.#oldest)) this.#oldest++
   }
 
   /** What goes with the write. */

@@ -18,11 +18,17 @@ const same = (bytes: Buffer): Buffer => bytes
 /** Hears what came of one call, once. */
 export type Answered = (error: Error | null, response: Uint8Array | null) => void
 
-interface Waiting {
+/** Not a literal, for the reason given in pendingCalls.ts. */
+class Waiting {
   readonly answered: Answered
   readonly timer: NodeJS.Timeout
   /** Of an answer that comes in parts. */
-  parts: Uint8Array[] | null
+  parts: Uint8Array[] | null = null
+
+  constructor(answered: Answered, timer: NodeJS.Timeout) {
+    this.answered = answered
+    this.timer = timer
+  }
 }
 
 /** A program that has made no call for so long may want to end, which an open stream would keep it from. */
@@ -78,8 +84,11 @@ export class Pipe {
     answered: Answered,
   ): () => void {
     const number = (this.#last = (this.#last + 1) % 2 ** 31)
-    const timer = setTimeout(() => this.#expire(number, timeoutMs), Math.min(timeoutMs, TIMER_MAX_MS))
-    this.#waiting.set(number, { answered, timer, parts: null })
+    const timer = setTimeout(
+      () => this.#expire(number, timeoutMs),
+      Math.min(Math.ceil(timeoutMs), TIMER_MAX_MS),
+    )
+    this.#waiting.set(number, new Waiting(answered, timer))
     this.#outbox.add({
       number,
       method,
@@ -91,10 +100,11 @@ export class Pipe {
   }
 
   #fieldsOf(metadata: Metadata): readonly pb.PipedField[] {
-    const fields = Object.entries(metadata.getMap()).map(([name, value]) => ({ name, value: String(value) }))
     const token = tokenIn(metadata)
-    if (token === this.#token) return fields.filter(({ name }) => name !== 'token')
-    return token === '' ? [...fields, { name: 'token', value: '' }] : fields
+    const fields = token === this.#token ? [] : [{ name: 'token', value: token }]
+    const all = metadata.getMap()
+    for (const name in all) if (name !== 'token') fields.push({ name, value: String(all[name]) })
+    return fields
   }
 
   cancel(): void {

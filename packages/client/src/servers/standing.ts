@@ -40,7 +40,7 @@ export class Standing {
 
   /** It answers only reads that may be old. */
   get isLearner(): boolean {
-    return this.#clock.now() < this.#learnerUntil
+    return this.#learnerUntil > -Infinity && this.#clock.now() < this.#learnerUntil
   }
 
   set isLearner(is: boolean) {
