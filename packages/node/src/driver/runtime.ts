@@ -112,6 +112,8 @@ export class NodeRuntime implements KvNode {
   #timerAt: Millis = Infinity
   #coverTimer: NodeJS.Timeout | null = null
   #isWriting = false
+  /** The last answers went to several callers, whose next requests will come together. */
+  #answeredMany = false
   #pending = 0
   #closed = false
   #failed = false
@@ -311,7 +313,8 @@ export class NodeRuntime implements KvNode {
     const isAlone = this.#inbox.length === 0 && !this.#rounds.isPlanned
     this.#inbox.put(input)
     if (isAlone && !needsTurn(this.#state, input)) return
-    if (this.#requests.size + this.#state.calls.ofPeers <= 1) this.#rounds.soon()
+    const isLight = !this.#answeredMany && this.#requests.size + this.#state.calls.ofPeers <= 1
+    if (isLight) this.#rounds.soon()
     else this.#rounds.afterSockets()
   }
 
@@ -364,6 +367,7 @@ export class NodeRuntime implements KvNode {
     if (orders.store !== null) this.#store(orders.store)
     for (const read of orders.readLog) this.#readLog(read)
     if (orders.purgeLog) this.#await(this.#options.log.purge(), () => undefined)
+    if (orders.replies.length > 0) this.#answeredMany = orders.replies.length > 1
     for (const reply of orders.replies) this.#reply(reply)
     for (const { stream, response } of orders.watch) this.#streams.get(stream)?.(response)
     this.#wakeAt(orders.wakeAt)
