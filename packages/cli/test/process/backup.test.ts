@@ -137,7 +137,7 @@ t.test('Six directories: shares are rebuilt, old files removed, and another hist
   t.match(await take(), { status: 0, stdout: /^000001-full.db/ })
   t.match(await take('--full'), { status: 0, stdout: /^000002-full.db/ })
   await kvorum('put', 'app', 'two', endpoints)
-  t.match(await take('--keep=1s'), {
+  t.match(await take('--keep=0s'), {
     status: 0,
     stdout: /^000003-changes.db.*\nRemoved one file, up to 000001/,
   })
