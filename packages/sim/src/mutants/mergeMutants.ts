@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isFrozen(machine))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [10],
+    seeds: [2],
   },
   {
     id: 'M69',
@@ -35,7 +35,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [7],
+    seeds: [14],
   },
   {
     id: 'M71',
@@ -62,7 +62,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isUseless(state, group))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [10],
+    seeds: [3],
   },
   {
     id: 'M74',
@@ -80,7 +80,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'mustAskHome(turn.state, group, call)',
     replacement: 'false',
     profile: 'resends',
-    seeds: [2],
+    seeds: [9],
   },
   {
     id: 'M78',

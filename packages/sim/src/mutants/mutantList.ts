@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (raft.role !== 'leader' || raft.commit < raft.termStart)",
     replacement: "if (raft.role !== 'leader')",
     profile: 'elections',
-    seeds: [1],
+    seeds: [7],
     breaks: 'I39',
   },
   {
@@ -91,7 +91,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (isJoint(raft.config) || newestConfig(raft).index > raft.commit)',
     replacement: 'if (isJoint(raft.config))',
     profile: 'members',
-    seeds: [5],
+    seeds: [6],
     breaks: 'I12',
   },
   {
@@ -101,7 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'Math.min(reachedBy(config.voters, match), reachedBy(config.outgoing, match))',
     replacement: 'reachedBy(config.voters, match)',
     profile: 'members',
-    seeds: [6],
+    seeds: [4],
     breaks: 'I8',
   },
   {
@@ -157,7 +157,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].map(row => row()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [18],
+    seeds: [23],
     breaks: 'I6',
   },
   {
@@ -187,7 +187,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'state.graceUntil = now + heartbeatMs;',
     replacement: '',
     profile: 'stalls',
-    seeds: [1],
+    seeds: [2],
     breaks: 'I57',
   },
   {
@@ -207,7 +207,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'worked !== null && publishedAt !== 0;',
     replacement: 'worked !== null;',
     profile: 'elections',
-    seeds: [1],
+    seeds: [20],
     breaks: 'I39',
   },
   {
@@ -228,7 +228,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'swarm',
     draw: 3,
-    seeds: [17],
+    seeds: [23],
     breaks: 'I49',
   },
   {
@@ -249,7 +249,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'if (shard === null)',
     profile: 'swarm',
     draw: 3,
-    seeds: [3],
+    seeds: [24],
     breaks: 'I50',
   },
   {
@@ -337,7 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'const turns = 0;\n    group.opening = null;',
     profile: 'blackouts',
     virtualSeconds: 16,
-    seeds: [1],
+    seeds: [8],
     breaks: 'I55',
   },
 ]

@@ -48,7 +48,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'rowsOf(right);',
     profile: 'shards',
     draw: 7,
-    seeds: [1],
+    seeds: [3],
     breaks: 'I5',
   },
   {
@@ -66,7 +66,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     ],
     profile: 'shards',
     draw: 7,
-    seeds: [1],
+    seeds: [3],
     breaks: 'I31',
   },
   {
@@ -98,7 +98,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [32],
+    seeds: [75],
     breaks: 'I39',
   },
   {
@@ -143,7 +143,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 7,
-    seeds: [6],
+    seeds: [9],
     breaks: 'I29',
   },
   {
@@ -173,7 +173,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return false;',
     profile: 'shards',
     draw: 7,
-    seeds: [29],
+    seeds: [6],
     breaks: 'I41',
   },
   {
@@ -204,7 +204,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [4],
+    seeds: [71],
   },
   {
     id: 'M64',
@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isSplitUndecided(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [44],
+    seeds: [8],
   },
   {
     id: 'M65',
@@ -263,7 +263,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'search.missed.push(...missed);',
     replacement: '',
     profile: 'shards',
-    seeds: [5],
+    seeds: [7],
     breaks: 'I62',
   },
   {
