@@ -10,6 +10,7 @@ import { printReport, type Report, type Results } from './report.js'
 import type { ByRole } from './roles.js'
 import { rowTitle, type Row } from './rows.js'
 import { readSettings, USAGE, type Settings } from './settings.js'
+import { settle } from './settle.js'
 import { Side, SIDES, sideTitle, type SideName } from './sides.js'
 
 /**
@@ -59,9 +60,11 @@ async function measureRounds(
   const results = new Map(
     rows.map(row => [row.name, new Map(sides.map(({ name }) => [name, [] as Measurement[]]))]),
   )
+  const pids = sides.flatMap(({ cluster }) => cluster.pids)
   for (let round = 1; round <= settings.rounds; round++)
     for (const row of rows)
       for (const side of sides) {
+        await settle(pids)
         const measured = await measureRow(row, side, { ...settings, seed: round })
         results.get(row.name)!.get(side.name)!.push(measured)
         progress(

@@ -26,7 +26,7 @@ export function printReport(report: Report): string {
   const parts = [report.conditions, figuresTable(report)]
   const names = report.sides.map(side => side.name)
   if (names.includes('ours') && names.includes('etcd'))
-    parts.push('kvorum divided by etcd:', ratioTable(report))
+    parts.push('kvorum divided by the faster etcd of each load:', ratioTable(report))
   parts.push(
     'Memory (resident set) after all loads, and the most that a node had until then:',
     memoryTable(report),
@@ -96,9 +96,16 @@ const RATIOS: readonly (readonly [title: string, read: (round: Measurement) => n
   ['follower', round => round.cpu.follower],
 ]
 
+/** So that kvorum never gains from flags that slow etcd down. */
+function fasterEtcd(report: Report, row: Row): readonly Measurement[] {
+  const [withFlags, defaults] = [roundsOf(report, row, 'etcd'), roundsOf(report, row, 'etcd-defaults')]
+  const rate = (rounds: readonly Measurement[]): number => middle(rounds, round => round.perSecond)
+  return defaults.length > 0 && rate(defaults) > rate(withFlags) ? defaults : withFlags
+}
+
 function ratioTable(report: Report): string {
   const lines = report.rows.map(row => {
-    const [ours, etcd] = [roundsOf(report, row, 'ours'), roundsOf(report, row, 'etcd')]
+    const [ours, etcd] = [roundsOf(report, row, 'ours'), fasterEtcd(report, row)]
     return [rowTitle(row), ...RATIOS.map(([, read]) => figure(middle(ours, read) / middle(etcd, read)))]
   })
   return markdownTable(['load', ...RATIOS.map(([title]) => title)], lines)

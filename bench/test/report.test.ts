@@ -58,11 +58,11 @@ t.test('the tables: medians, each role, ratios, memory and garbage', async t => 
 | put, 64 in flight | etcd 2           |        400 |    0 % |   2.00 |   4.00 |   75.0 |   50.0 |     12.5 |      10 % |      1 |
 | put, 64 in flight | etcd 2, defaults |        500 |    0 % |   2.00 |   4.00 |   60.0 |   40.0 |     10.0 |      10 % |      1 |
 
-kvorum divided by etcd:
+kvorum divided by the faster etcd of each load:
 
 | load              | requests/s |  p50 |  p99 |  CPU | leader | follower |
 | ----------------- | ---------: | ---: | ---: | ---: | -----: | -------: |
-| put, 64 in flight |      0.500 | 1.00 | 1.00 | 2.00 |   2.00 |     2.00 |
+| put, 64 in flight |      0.400 | 1.00 | 1.00 | 2.50 |   2.50 |     2.50 |
 
 Memory (resident set) after all loads, and the most that a node had until then:
 
