@@ -10,20 +10,22 @@ import {
 } from '@kvorum/model'
 
 const TAG = /^(\d{1,20}):(\d{1,16}):(\d{1,16})$/
+const ID_MAX = 2n ** 64n - 1n
+
+const malformed = (): Result<never> =>
+  refuse('malformed', { detail: 'kvorum-session must be ID:SEQUENCE:ACKNOWLEDGED_BELOW' })
 
 /** `ID:SEQUENCE:ACKNOWLEDGED_BELOW`, as the metadata `kvorum-session` carries it (proto/kvorum/v1/session.proto). */
 export function readSessionTag(text: string): Result<SessionTag | null> {
   if (text === '') return ok(null)
-  const [, id, sequence, below] = TAG.exec(text) ?? []
-  const tag = { sequence: Number(sequence), acknowledgedBelow: Number(below) }
+  const parts = TAG.exec(text)
+  if (parts === null) return malformed()
+  const id = BigInt(parts[1]!)
+  const sequence = Number(parts[2])
+  const acknowledgedBelow = Number(parts[3])
   const right =
-    id !== undefined &&
-    BigInt(id) < 2n ** 64n &&
-    Number.isSafeInteger(tag.sequence) &&
-    tag.sequence >= 1 &&
-    tag.acknowledgedBelow <= tag.sequence
-  if (!right) return refuse('malformed', { detail: 'kvorum-session must be ID:SEQUENCE:ACKNOWLEDGED_BELOW' })
-  return ok({ session: sessionId(BigInt(id)), ...tag })
+    id <= ID_MAX && Number.isSafeInteger(sequence) && sequence >= 1 && acknowledgedBelow <= sequence
+  return right ? ok({ session: sessionId(id), sequence, acknowledgedBelow }) : malformed()
 }
 
 /**
