@@ -1,5 +1,6 @@
 import type { Init } from '@kvorum/protocol'
 import type { CallKind } from './classify.js'
+import type { Headers } from './headers.js'
 import type { Method } from './method.js'
 import { checkNames } from './optionNames.js'
 import type { CallOptions, Settings } from './options.js'
@@ -9,7 +10,7 @@ import type { OpenStream } from './transport.js'
 export interface CarriedOptions extends CallOptions {
   readonly maxAgeMs?: number
   /** Sent beside the request. */
-  readonly headers?: Readonly<Record<string, string>>
+  readonly headers?: Headers
 }
 
 /** What carries the calls of a client: the transport, or a namespace in front of it. */

@@ -1,8 +1,9 @@
 import { isIP, type Socket } from 'node:net'
 import { createSecureContext, type ConnectionOptions, type SecureContext } from 'node:tls'
-import { credentials, Metadata, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js'
+import { credentials, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js'
 import type { Address } from './endpoint.js'
 import { invalid } from './error.js'
+import { NO_HEADERS, tokenIn, type Headers } from './headers.js'
 import type { AuthOptions, TlsOptions } from './options.js'
 
 export const channelCredentials = (tls: boolean | TlsOptions): ChannelCredentials =>
@@ -107,19 +108,14 @@ export class Session {
     this.#authenticate = authenticate
   }
 
-  /** `headers`: what else goes with the call. */
-  metadata(
-    ...headers: (Readonly<Record<string, string>> | null | undefined)[]
-  ): Metadata | Promise<Metadata> {
-    const metadata = new Metadata()
-    for (const some of headers) for (const name in some) metadata.set(name, some[name]!)
-    return this.#auth === null ? metadata : this.#withToken(metadata)
+  /** The token, together with the `others` that go with the call. */
+  headers(others: Headers = NO_HEADERS): Headers | Promise<Headers> {
+    return this.#auth === null ? others : this.#withToken(others)
   }
 
-  async #withToken(metadata: Metadata): Promise<Metadata> {
+  async #withToken(others: Headers): Promise<Headers> {
     const token = await this.#current()
-    if (token !== null && token !== '') metadata.set('token', token)
-    return metadata
+    return token === null || token === '' ? others : { ...others, token }
   }
 
   async #current(): Promise<string | null> {
@@ -139,9 +135,9 @@ export class Session {
   }
 
   /** Whether another token may do; the next call then fetches one. */
-  renew(metadata: Metadata): boolean {
+  renew(headers: Headers): boolean {
     if (this.#auth === null || 'token' in this.#auth) return false
-    const [used = ''] = metadata.get('token')
+    const used = tokenIn(headers)
     const current = this.#token
     // Another call may have renewed it already.
     void current?.then(

@@ -74,7 +74,8 @@ const ROW_NAMES: ReadonlySet<string> = new Set<keyof Entry>([
 const FORMS =
   'they are a key, { key }, { prefix }, { start, end }, { start } for all from there on, or { all: true }'
 
-function point(key: Bytes): RequestKeys {
+/** Exactly one key. */
+export function point(key: Bytes): RequestKeys {
   const bytes = bytesOf('a key', key)
   if (bytes.length === 0) throw invalid('a key cannot be empty')
   return { key: bytes, range_end: EMPTY }

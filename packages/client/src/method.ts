@@ -21,7 +21,7 @@ function method<Name extends RpcName>(
     path: `/${name}`,
     encode: message => {
       const bytes = requests.encode(message as never)
-      return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+      return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     },
     decode: bytes => responses.decode(bytes) as ResponseOf<Name>,
   }

@@ -2,7 +2,7 @@ import { EMPTY } from '@kvorum/model'
 import { pb, type Init } from '@kvorum/protocol'
 import { Entry, entryOf } from './entry.js'
 import { invalid } from './error.js'
-import { bytesOf, requestKeys, type Bytes, type Keys } from './keys.js'
+import { bytesOf, point, requestKeys, type Bytes, type Keys } from './keys.js'
 import { idOf, shown, wholeNumber } from './numbers.js'
 import { checkNames } from './optionNames.js'
 
@@ -82,7 +82,7 @@ export interface RangeResult {
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): Init<pb.PutRequest> {
   checkNames('put', options)
   return {
-    key: requestKeys({ key }).key,
+    key: point(key).key,
     value: options.keepValue === true ? noValue(value) : bytesOf('a value', value),
     lease: options.lease === undefined ? 0n : leaseOf(options.lease),
     prev_kv: options.prevKv ?? false,

@@ -1,6 +1,7 @@
-import { status, type Metadata } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 import type { CallKind } from './classify.js'
 import type { Target } from './endpoint.js'
+import { metadataOf, type Headers } from './headers.js'
 import type { Method } from './method.js'
 import type { PendingCall } from './pendingCalls.js'
 import { serviceError } from './pipe/pipe.js'
@@ -13,7 +14,7 @@ export interface Attempt<Response> {
   readonly way: Way | null
   readonly method: Method<never, Response>
   readonly message: Buffer
-  readonly metadata: Metadata
+  readonly headers: Headers
   readonly timeoutMs: number
   readonly kind: CallKind
 }
@@ -37,10 +38,10 @@ type Answered<Response> = (error: Error | null, response?: Response) => void
 
 /** Null: there is none that takes it. */
 function inPipe<Response>(attempt: Attempt<Response>, answered: Answered<Response>): (() => void) | null {
-  const { way, method, message, metadata, timeoutMs } = attempt
-  const found = way?.pipeFor(method.path, message, metadata) ?? null
+  const { way, method, message, headers, timeoutMs } = attempt
+  const found = way?.pipeFor(method.path, message, headers) ?? null
   if (found === null) return null
-  return found.pipe.call(found.method, message, metadata, timeoutMs, (error, bytes) => {
+  return found.pipe.call(found.method, message, headers, timeoutMs, (error, bytes) => {
     if (error !== null) return answered(error)
     let response: Response
     try {
@@ -56,14 +57,14 @@ function inPipe<Response>(attempt: Attempt<Response>, answered: Answered<Respons
 const same = (bytes: Buffer): Buffer => bytes
 
 function alone<Response>(attempt: Attempt<Response>, answered: Answered<Response>): () => void {
-  const { endpoint, method, message, metadata, timeoutMs } = attempt
+  const { endpoint, method, message, headers, timeoutMs } = attempt
   const options = { deadline: endpoint.deadlineIn(timeoutMs) }
   const call = endpoint.client.makeUnaryRequest(
     method.path,
     same,
     method.decode,
     message,
-    metadata,
+    metadataOf(headers),
     options,
     answered,
   )

@@ -1,20 +1,20 @@
 import { setMaxListeners } from 'node:events'
-import { Metadata, type ClientDuplexStream, type ServiceError } from '@grpc/grpc-js'
+import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js'
 import { ERRORS, type Init } from '@kvorum/protocol'
-import { backoffMs } from './backoff.js'
+import { AskedLearner, atOnce, Attempts, TokenRefused } from './attempts.js'
 import type { CarriedOptions } from './channel.js'
 import { classify, isServiceError, type CallKind } from './classify.js'
-import { sleep } from './clock.js'
 import { Session } from './credentials.js'
 import type { Target } from './endpoint.js'
 import type { Endpoints } from './endpoints.js'
-import { closedError, KvorumError, notConnected } from './error.js'
+import { closedError, notConnected, type KvorumError } from './error.js'
+import { joined, metadataOf, NO_HEADERS, type Headers } from './headers.js'
 import { METHODS, type Method } from './method.js'
 import type { Route } from './servers/route.js'
-import { retryOf, timeoutOf, type AuthOptions, type CallOptions, type Settings } from './options.js'
+import { timeoutOf, type AuthOptions, type CallOptions, type Settings } from './options.js'
 import { newCall, PendingCalls, type PendingCall } from './pendingCalls.js'
 import { Ways } from './pipe/way.js'
-import { send } from './send.js'
+import { send, type Attempt } from './send.js'
 
 /** A server refuses the token, not the request: worth one more attempt with a fresh token. */
 const TOKEN_REFUSED: ReadonlySet<string> = new Set([
@@ -80,27 +80,15 @@ export class Transport {
     this.#endpoints.close()
   }
 
-  async unary<Request, Response>(
+  unary<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
     kind: CallKind,
     options: CarriedOptions = {},
     route: Route | null = null,
   ): Promise<Response> {
-    const message = method.encode(request)
     return this.#pending.run(options.signal, call =>
-      this.#repeated(options, call, async (left, renewed) => {
-        const endpoint = await this.#endpoints.acquire(left(), route)
-        const metadata = await this.#session.metadata(route?.headers, options.headers)
-        const timeoutMs = kind === 'read' ? Math.min(left(), this.settings.attemptTimeoutMs) : left()
-        try {
-          const way = this.#ways?.to(endpoint) ?? null
-          return await send({ endpoint, way, method, message, metadata, timeoutMs, kind }, call)
-        } catch (error) {
-          if (call.aborted !== null) throw error
-          throw this.#failed(error, kind, endpoint, metadata, renewed)
-        }
-      }),
+      this.#repeated(method, request, kind, options, route, call),
     )
   }
 
@@ -117,10 +105,10 @@ export class Transport {
     return pending.run(options.signal, async call => {
       const failure = await endpoint.ready(Math.min(timeoutMs, this.settings.connectTimeoutMs))
       if (failure !== null) throw notConnected(failure)
-      const metadata = await this.#session.metadata()
+      const headers = await this.#session.headers()
       try {
         const message = method.encode(request)
-        return await send({ endpoint, way: null, method, message, metadata, timeoutMs, kind }, call)
+        return await send({ endpoint, way: null, method, message, headers, timeoutMs, kind }, call)
       } catch (error) {
         throw isServiceError(error) ? classify(error, kind) : error
       }
@@ -143,8 +131,9 @@ export class Transport {
    */
   async stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>> {
     const endpoint = await this.#endpoints.acquire(this.settings.connectTimeoutMs)
-    const metadata = await this.#session.metadata()
+    const headers = await this.#session.headers()
     if (this.closed) throw closedError()
+    const metadata = metadataOf(headers)
     // A member without a leader can still be backed up.
     if (method.path !== METHODS.snapshot.path) metadata.set('hasleader', 'true')
     const stream = endpoint.client.makeBidiStreamRequest<Init<Request>, Response>(
@@ -161,17 +150,17 @@ export class Transport {
     stream.on('status', () => this.closing.removeEventListener('abort', cancel))
     return {
       stream,
-      fail: error => this.#failed(error, 'read', endpoint, metadata, false) as KvorumError,
-      renewed: reason => refusesToken(detailsIn(reason)) && this.#session.renew(metadata),
+      fail: error => this.#failed(error, 'read', endpoint, headers, false) as KvorumError,
+      renewed: reason => refusesToken(detailsIn(reason)) && this.#session.renew(headers),
     }
   }
 
   /** What an attempt's failure means; also makes the next attempt avoid the server, or take a new token. */
-  #failed(error: unknown, kind: CallKind, endpoint: Target, metadata: Metadata, renewed: boolean): unknown {
+  #failed(error: unknown, kind: CallKind, endpoint: Target, headers: Headers, renewed: boolean): unknown {
     if (!isServiceError(error)) return error
     const failure = classify(error, kind)
     if (failure.retryable || failure.indeterminate) endpoint.avoid()
-    if (refusesToken(error.details) && !renewed && this.#session.renew(metadata))
+    if (refusesToken(error.details) && !renewed && this.#session.renew(headers))
       return atOnce(failure, new TokenRefused())
     if (failure.code !== 'ERR_KV_LEARNER') return failure
     const isNews = !endpoint.standing.isLearner
@@ -179,29 +168,35 @@ export class Transport {
     return isNews && !this.#endpoints.isOne ? atOnce(failure, new AskedLearner()) : failure
   }
 
-  async #repeated<Value>(
-    options: CallOptions,
+  /** All attempts of one call. It is one function, because every `async` layer is paid for with each call. */
+  async #repeated<Request, Response>(
+    method: Method<Request, Response>,
+    request: Init<Request>,
+    kind: CallKind,
+    options: CarriedOptions,
+    route: Route | null,
     call: PendingCall,
-    attempt: (left: () => number, renewed: boolean) => Promise<Value>,
-  ): Promise<Value> {
-    const { clock, logger } = this.settings
-    const retry = retryOf(this.settings.retry, options.retry)
-    const deadline = clock.now() + timeoutOf(this.settings, options)
-    const left = (): number => Math.max(deadline - clock.now(), 1)
-    let renewed = false
-    for (let failures = 1; ; failures++) {
+  ): Promise<Response> {
+    const message = method.encode(request)
+    const attempts = new Attempts(this.settings, options)
+    const others = joined(route?.headers ?? NO_HEADERS, options.headers ?? NO_HEADERS)
+    for (;;) {
+      let sent: Attempt<Response> | null = null
       try {
-        return await attempt(left, renewed)
+        const endpoint = await this.#endpoints.acquire(attempts.leftMs(), route)
+        const asked = this.#session.headers(others)
+        const headers = asked instanceof Promise ? await asked : asked
+        const way = this.#ways?.to(endpoint) ?? null
+        sent = { endpoint, way, method, message, headers, timeoutMs: attempts.timeoutMs(kind), kind }
+        return await send(sent, call)
       } catch (error) {
-        if (call.aborted !== null || !(error instanceof KvorumError) || !error.retryable) throw error
-        const refused = error.cause instanceof TokenRefused
-        const isAtOnce = refused || error.cause instanceof AskedLearner
-        const pause = isAtOnce ? 0 : backoffMs(retry, failures, clock.random())
-        if (failures >= retry.attemptsMax || clock.now() + pause >= deadline) throw error
-        renewed ||= refused
-        logger.debug({ code: error.code, failures, pause }, 'call failed, trying again')
-        if (pause > 0) await sleep(clock, pause)
         if (call.aborted !== null) throw error
+        const failure =
+          sent === null
+            ? error
+            : this.#failed(error, kind, sent.endpoint, sent.headers, attempts.hasRenewedToken)
+        await attempts.pauseOrThrow(failure)
+        if (call.aborted !== null) throw failure
       }
     }
   }
@@ -212,9 +207,9 @@ export class Transport {
     const method = METHODS.authenticate
     const message = method.encode({ name, password })
     const timeoutMs = settings.attemptTimeoutMs
-    const metadata = new Metadata()
+    const headers = NO_HEADERS
     try {
-      const attempt = { endpoint, way: null, method, message, metadata, timeoutMs, kind: 'read' } as const
+      const attempt = { endpoint, way: null, method, message, headers, timeoutMs, kind: 'read' } as const
       return (await send(attempt, newCall())).token
     } catch (error) {
       // Whoever has a password need not know whether anybody asks for it.
@@ -223,13 +218,3 @@ export class Transport {
     }
   }
 }
-
-/** What another attempt need not wait for. */
-const atOnce = ({ code, message, grpcStatus }: KvorumError, cause: Error): KvorumError =>
-  new KvorumError(code, message, { grpcStatus, retryable: true, cause })
-
-/** Marks an error that only a stale token caused. */
-class TokenRefused extends Error {}
-
-/** Marks one of a server that was not known to be a learner: others may answer. */
-class AskedLearner extends Error {}

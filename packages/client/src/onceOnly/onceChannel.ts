@@ -5,6 +5,7 @@ import type { CarriedOptions, Channel } from '../channel.js'
 import { codeOf, type CallKind } from '../classify.js'
 import { sleep } from '../clock.js'
 import { KvorumError } from '../error.js'
+import type { Headers } from '../headers.js'
 import { METHODS, type Method } from '../method.js'
 import { retryOf, timeoutOf, type Settings } from '../options.js'
 import type { OpenStream } from '../transport.js'
@@ -18,8 +19,6 @@ const WRITES: ReadonlySet<string> = new Set(
 const JUDGED: ReadonlySet<string> = new Set((Object.keys(ERRORS) as ErrorCode[]).filter(isJudged).map(codeOf))
 
 const SESSION_GONE = codeOf('sessionNotFound')
-
-type Headers = Readonly<Record<string, string>>
 
 /** `wanted`: the client's option exactlyOnce. `aside`: carries what the client asks for itself, which no program has to hear of. */
 export function once(inner: Channel, aside: Channel, wanted: boolean | undefined): Channel {

@@ -9,6 +9,8 @@ import { IdMap } from '@kvorum/model'
 import { codec, OUTCOME_HEADER, type pb } from '@kvorum/protocol'
 import type { GrpcCalls } from '../endpoint.js'
 import { notConnected } from '../error.js'
+import { metadataOf, NO_HEADERS, tokenIn, type Headers } from '../headers.js'
+import { Deadlines, TIMER_MAX_MS } from './deadlines.js'
 import { Outbox } from './outbox.js'
 
 const PATH = '/kvorum.v1.Pipe/Open'
@@ -21,20 +23,20 @@ export type Answered = (error: Error | null, response: Uint8Array | null) => voi
 /** Not a literal, for the reason given in pendingCalls.ts. */
 class Waiting {
   readonly answered: Answered
-  readonly timer: NodeJS.Timeout
+  readonly timeoutMs: number
+  readonly deadline: number
   /** Of an answer that comes in parts. */
   parts: Uint8Array[] | null = null
 
-  constructor(answered: Answered, timer: NodeJS.Timeout) {
+  constructor(answered: Answered, timeoutMs: number) {
     this.answered = answered
-    this.timer = timer
+    this.timeoutMs = timeoutMs
+    this.deadline = performance.now() + timeoutMs
   }
 }
 
 /** A program that has made no call for so long may want to end, which an open stream would keep it from. */
 export const IDLE_MS = 50
-/** Node's timers go off at once where they are given more. */
-const TIMER_MAX_MS = 2 ** 31 - 1
 
 /**
  * One stream to one server, with many calls under way:
@@ -46,6 +48,7 @@ export class Pipe {
   readonly #outbox: Outbox
   readonly #token: string
   readonly #waiting = new IdMap<Waiting>()
+  readonly #deadlines = new Deadlines(now => this.#expire(now))
   #last = 0
   /** 0: the server has not said that it takes any. */
   #callsMax = 0
@@ -54,10 +57,9 @@ export class Pipe {
   #seen = 0
 
   /** `ended` is told how, once; `taken` whether the server has taken any calls before. */
-  constructor(client: GrpcCalls, metadata: Metadata, ended: (status: StatusObject, taken: boolean) => void) {
-    this.#token = tokenIn(metadata)
-    const ofAll = new Metadata()
-    if (this.#token !== '') ofAll.set('token', this.#token)
+  constructor(client: GrpcCalls, headers: Headers, ended: (status: StatusObject, taken: boolean) => void) {
+    this.#token = tokenIn(headers)
+    const ofAll = metadataOf(this.#token === '' ? NO_HEADERS : { token: this.#token })
     this.#stream = client.makeBidiStreamRequest<Buffer, Buffer>(PATH, same, same, ofAll)
     this.#outbox = new Outbox((message, sent) => this.#stream.write(message, sent))
     this.#stream.on('data', (message: Buffer) => this.#read(message))
@@ -65,6 +67,7 @@ export class Pipe {
     this.#stream.on('error', () => undefined)
     this.#stream.on('status', (status: StatusObject) => {
       this.#closing = true
+      this.#deadlines.close()
       this.#lose(status)
       ended(status, this.#callsMax > 0)
     })
@@ -79,31 +82,28 @@ export class Pipe {
   call(
     method: number,
     request: Uint8Array,
-    metadata: Metadata,
+    headers: Headers,
     timeoutMs: number,
     answered: Answered,
   ): () => void {
     const number = (this.#last = (this.#last + 1) % 2 ** 31)
-    const timer = setTimeout(
-      () => this.#expire(number, timeoutMs),
-      Math.min(Math.ceil(timeoutMs), TIMER_MAX_MS),
-    )
-    this.#waiting.set(number, new Waiting(answered, timer))
+    const waiting = new Waiting(answered, timeoutMs)
+    this.#waiting.set(number, waiting)
+    this.#deadlines.add(waiting.deadline)
     this.#outbox.add({
       number,
       method,
       request,
       timeout_ms: timeoutMs > TIMER_MAX_MS ? 0 : Math.ceil(timeoutMs),
-      metadata: this.#fieldsOf(metadata),
+      metadata: this.#fieldsOf(headers),
     })
     return () => this.#giveUp(number, Status.CANCELLED, 'Cancelled on client')
   }
 
-  #fieldsOf(metadata: Metadata): readonly pb.PipedField[] {
-    const token = tokenIn(metadata)
+  #fieldsOf(headers: Headers): readonly pb.PipedField[] {
+    const token = tokenIn(headers)
     const fields = token === this.#token ? [] : [{ name: 'token', value: token }]
-    const all = metadata.getMap()
-    for (const name in all) if (name !== 'token') fields.push({ name, value: String(all[name]) })
+    for (const name in headers) if (name !== 'token') fields.push({ name, value: headers[name]! })
     return fields
   }
 
@@ -115,7 +115,6 @@ export class Pipe {
     const waiting = this.#waiting.get(number)
     if (waiting === undefined) return null
     this.#waiting.delete(number)
-    clearTimeout(waiting.timer)
     return waiting
   }
 
@@ -126,12 +125,19 @@ export class Pipe {
     waiting.answered(serviceError(code, details), null)
   }
 
-  #expire(number: number, timeoutMs: number): void {
-    this.#giveUp(
-      number,
-      Status.DEADLINE_EXCEEDED,
-      `Deadline exceeded after ${(timeoutMs / 1000).toFixed(3)}s`,
-    )
+  /** Returns the earliest deadline of the calls that still have time. */
+  #expire(now: number): number {
+    let earliest = Infinity
+    for (const [number, { deadline, timeoutMs }] of this.#waiting.entries()) {
+      if (deadline > now) earliest = Math.min(earliest, deadline)
+      else
+        this.#giveUp(
+          number,
+          Status.DEADLINE_EXCEEDED,
+          `Deadline exceeded after ${(timeoutMs / 1000).toFixed(3)}s`,
+        )
+    }
+    return earliest
   }
 
   // --- what comes
@@ -198,8 +204,6 @@ export class Pipe {
     }
   }
 }
-
-const tokenIn = (metadata: Metadata): string => String(metadata.get('token')[0] ?? '')
 
 /** As the library makes them of calls that go by themselves. */
 export function serviceError(code: number, details: string, outcome = ''): ServiceError {

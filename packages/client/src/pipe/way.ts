@@ -1,6 +1,7 @@
-import { Client, connectivityState, status as Status, type Metadata, type StatusObject } from '@grpc/grpc-js'
+import { Client, connectivityState, status as Status, type StatusObject } from '@grpc/grpc-js'
 import { pb } from '@kvorum/protocol'
 import type { Target } from '../endpoint.js'
+import type { Headers } from '../headers.js'
 import { METHODS } from '../method.js'
 import { IDLE_MS, Pipe } from './pipe.js'
 
@@ -36,10 +37,10 @@ export class Way {
   }
 
   /** Null: the call goes by itself. */
-  pipeFor(path: string, request: Uint8Array, metadata: Metadata): { pipe: Pipe; method: number } | null {
+  pipeFor(path: string, request: Uint8Array, headers: Headers): { pipe: Pipe; method: number } | null {
     const method = PIPED.get(path)
     if (method === undefined || request.length > REQUEST_BYTES_MAX) return null
-    if (this.#pipe === null && this.#isWorthOne()) this.#openPipe(metadata)
+    if (this.#pipe === null && this.#isWorthOne()) this.#openPipe(headers)
     return this.#pipe?.hasRoom === true ? { pipe: this.#pipe, method } : null
   }
 
@@ -50,8 +51,8 @@ export class Way {
     return this.#calls >= CALLS_MIN && now >= this.#notBefore
   }
 
-  #openPipe(metadata: Metadata): void {
-    const pipe = new Pipe(this.#client, metadata, (status, taken) => {
+  #openPipe(headers: Headers): void {
+    const pipe = new Pipe(this.#client, headers, (status, taken) => {
       this.#pipe = null
       this.#open.delete(pipe)
       if (!taken) this.#refused(status)

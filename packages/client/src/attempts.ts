@@ -1,0 +1,54 @@
+import { backoffMs, type RetryPolicy } from './backoff.js'
+import type { CallKind } from './classify.js'
+import { sleep } from './clock.js'
+import { KvorumError } from './error.js'
+import { retryOf, timeoutOf, type CallOptions, type Settings } from './options.js'
+
+/** How much time one call has left, and whether it may be tried again. */
+export class Attempts {
+  /** A call gets a fresh token only once. */
+  hasRenewedToken = false
+  readonly #settings: Settings
+  readonly #retry: RetryPolicy
+  readonly #deadline: number
+  #failures = 0
+
+  constructor(settings: Settings, options: CallOptions) {
+    this.#settings = settings
+    this.#retry = retryOf(settings.retry, options.retry)
+    this.#deadline = settings.clock.now() + timeoutOf(settings, options)
+  }
+
+  leftMs(): number {
+    return Math.max(this.#deadline - this.#settings.clock.now(), 1)
+  }
+
+  /** For the next attempt. A read leaves time for another one. */
+  timeoutMs(kind: CallKind): number {
+    return kind === 'read' ? Math.min(this.leftMs(), this.#settings.attemptTimeoutMs) : this.leftMs()
+  }
+
+  /** Resolves when it is time for the next attempt. Rejects with `error` if there is none. */
+  async pauseOrThrow(error: unknown): Promise<void> {
+    if (!(error instanceof KvorumError) || !error.retryable) throw error
+    const { clock, logger } = this.#settings
+    const failures = ++this.#failures
+    const isAboutToken = error.cause instanceof TokenRefused
+    const isAtOnce = isAboutToken || error.cause instanceof AskedLearner
+    const pause = isAtOnce ? 0 : backoffMs(this.#retry, failures, clock.random())
+    if (failures >= this.#retry.attemptsMax || clock.now() + pause >= this.#deadline) throw error
+    this.hasRenewedToken ||= isAboutToken
+    logger.debug({ code: error.code, failures, pause }, 'call failed, trying again')
+    if (pause > 0) await sleep(clock, pause)
+  }
+}
+
+/** A failure after which the next attempt need not wait. */
+export const atOnce = ({ code, message, grpcStatus }: KvorumError, cause: Error): KvorumError =>
+  new KvorumError(code, message, { grpcStatus, retryable: true, cause })
+
+/** Marks an error that only a stale token caused. */
+export class TokenRefused extends Error {}
+
+/** Marks an error from a server that was not known to be a learner: others may answer. */
+export class AskedLearner extends Error {}

@@ -1,0 +1,32 @@
+/** Node's timers go off at once if they are given more. */
+export const TIMER_MAX_MS = 2 ** 31 - 1
+
+/** One timer for the deadlines of many calls, which costs less than a timer for each. Times are those of `performance.now()`. */
+export class Deadlines {
+  readonly #expire: (now: number) => number
+  #timer: NodeJS.Timeout | undefined
+  #earliest = Infinity
+
+  /** `expire` ends the calls that are late, and returns the earliest deadline of the others. */
+  constructor(expire: (now: number) => number) {
+    this.#expire = expire
+  }
+
+  add(deadline: number): void {
+    if (deadline >= this.#earliest) return
+    clearTimeout(this.#timer)
+    this.#earliest = deadline
+    const ms = Math.min(Math.ceil(deadline - performance.now()), TIMER_MAX_MS)
+    this.#timer = setTimeout(() => this.#ring(), Math.max(ms, 1))
+  }
+
+  #ring(): void {
+    this.#earliest = Infinity
+    this.add(this.#expire(performance.now()))
+  }
+
+  close(): void {
+    clearTimeout(this.#timer)
+    this.#earliest = -Infinity
+  }
+}
