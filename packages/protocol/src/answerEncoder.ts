@@ -10,7 +10,7 @@ import type {
 } from '@kvorum/model'
 import { codec } from './codec.js'
 import { innerRevisions, toResponse, toWatchResponse, toHeader, type Identity } from './toMessages.js'
-import { DELIMITED, VARINT } from './schema.js'
+import { bytesTag, enclose, varintTag, writeBytes, writeCount, writeId } from './wireFields.js'
 import { WireWriter } from './wireWriter.js'
 
 /**
@@ -22,9 +22,6 @@ export interface AnswerEncoder {
   response(header: ReplyHeader, reply: Reply): Uint8Array
   watch(response: WatchResponse): Uint8Array
 }
-
-const varintTag = (field: number): number => field * 8 + VARINT
-const bytesTag = (field: number): number => field * 8 + DELIMITED
 
 /** Bytes of a pair besides its key and value: tags, lengths, four numbers and a lease. A guess. */
 const PAIR_OVERHEAD = 48
@@ -70,8 +67,7 @@ export function answerEncoder(identity: Identity): AnswerEncoder {
 function nested(out: WireWriter, field: number, write: () => void): void {
   const before = out.length
   write()
-  out.varint(out.length - before)
-  out.varint(bytesTag(field))
+  enclose(out, field, before)
 }
 
 function writeHeader(out: WireWriter, prefix: Uint8Array, header: ReplyHeader): void {
@@ -85,19 +81,6 @@ function writeHeader(out: WireWriter, prefix: Uint8Array, header: ReplyHeader): 
 
 const writeInnerHeader = (out: WireWriter, revision: Revision): void =>
   nested(out, 1, () => writeCount(out, 3, revision))
-
-/** Flags too, as 0 and 1. */
-function writeCount(out: WireWriter, field: number, value: number): void {
-  if (value === 0) return
-  out.count(value)
-  out.varint(varintTag(field))
-}
-
-function writeBytes(out: WireWriter, field: number, bytes: Uint8Array): void {
-  if (bytes.length === 0) return
-  out.bytes(bytes)
-  out.varint(bytesTag(field))
-}
 
 function writeOpReply(out: WireWriter, reply: OpReply, header: () => void): void {
   switch (reply.kind) {
@@ -153,17 +136,10 @@ function writePairs(out: WireWriter, field: number, pairs: readonly KeyValue[]):
 
 function writePair(out: WireWriter, field: number, pair: KeyValue): void {
   const before = out.length
-  writeLease(out, pair)
+  writeId(out, 6, pair.lease)
   writeBytes(out, 5, pair.value)
   writeBeforeValue(out, pair)
-  out.varint(out.length - before)
-  out.varint(bytesTag(field))
-}
-
-function writeLease(out: WireWriter, { lease }: KeyValue): void {
-  if (lease === 0n) return
-  out.id(lease)
-  out.varint(varintTag(6))
+  enclose(out, field, before)
 }
 
 function writeBeforeValue(out: WireWriter, pair: KeyValue): void {
@@ -187,7 +163,7 @@ export function encodePairs(pairs: readonly KeyValue[]): Uint8Array[] {
   for (let i = pairs.length - 1; i >= 0; i--) {
     const pair = pairs[i]!
     const before = inPieces + out.length
-    writeLease(out, pair)
+    writeId(out, 6, pair.lease)
     if (pair.value.length < PASSED_BYTES_MIN) writeBytes(out, 5, pair.value)
     else {
       inPieces += out.length + pair.value.length

@@ -1,6 +1,7 @@
 import { EMPTY } from '@kvorum/model'
 import type * as pb from './messages.js'
-import { delimitedTag, NO_ITEMS, varintTag } from './schema.js'
+import { NO_ITEMS } from './schema.js'
+import { bytesTag, varintTag } from './wireFields.js'
 import type { WireReader } from './wireReader.js'
 
 /**
@@ -44,8 +45,8 @@ function putRequest(input: WireReader, end: number): pb.PutRequest | null {
   }
   while (input.at < end) {
     const tag = input.tag()
-    if (tag === delimitedTag(1)) put.key = input.bytes(end)
-    else if (tag === delimitedTag(2)) put.value = input.bytes(end)
+    if (tag === bytesTag(1)) put.key = input.bytes(end)
+    else if (tag === bytesTag(2)) put.value = input.bytes(end)
     else if (tag === varintTag(3)) put.lease = input.id(true)
     else if (tag === varintTag(4)) put.prev_kv = input.bool()
     else return null
@@ -72,8 +73,8 @@ function rangeRequest(input: WireReader, end: number): pb.RangeRequest | null {
   }
   while (input.at < end) {
     const tag = input.tag()
-    if (tag === delimitedTag(1)) range.key = input.bytes(end)
-    else if (tag === delimitedTag(2)) range.range_end = input.bytes(end)
+    if (tag === bytesTag(1)) range.key = input.bytes(end)
+    else if (tag === bytesTag(2)) range.range_end = input.bytes(end)
     else if (tag === varintTag(3)) range.limit = input.count(true)
     else if (tag === varintTag(4)) range.revision = input.count(true)
     else if (tag === varintTag(7)) range.serializable = input.bool()
@@ -83,19 +84,19 @@ function rangeRequest(input: WireReader, end: number): pb.RangeRequest | null {
 }
 
 function putResponse(input: WireReader, end: number): pb.PutResponse | null {
-  if (input.at === end || input.tag() !== delimitedTag(1)) return null
+  if (input.at === end || input.tag() !== bytesTag(1)) return null
   const header = responseHeader(input, input.delimited(end))
   return header === null ? null : ended(input, end, { header, prev_kv: null })
 }
 
 function rangeResponse(input: WireReader, end: number): pb.RangeResponse | null {
-  if (input.at === end || input.tag() !== delimitedTag(1)) return null
+  if (input.at === end || input.tag() !== bytesTag(1)) return null
   const header = responseHeader(input, input.delimited(end))
   if (header === null) return null
   const range: Filling<pb.RangeResponse> = { header, kvs: NONE, more: false, count: 0 }
   while (input.at < end) {
     const tag = input.tag()
-    if (tag === delimitedTag(2)) {
+    if (tag === bytesTag(2)) {
       const kv = keyValue(input, input.delimited(end))
       if (kv === null) return null
       range.kvs = appended(range.kvs, kv)
@@ -131,11 +132,11 @@ function keyValue(input: WireReader, end: number): pb.KeyValue | null {
   }
   while (input.at < end) {
     const tag = input.tag()
-    if (tag === delimitedTag(1)) kv.key = input.bytes(end)
+    if (tag === bytesTag(1)) kv.key = input.bytes(end)
     else if (tag === varintTag(2)) kv.create_revision = input.count(true)
     else if (tag === varintTag(3)) kv.mod_revision = input.count(true)
     else if (tag === varintTag(4)) kv.version = input.count(true)
-    else if (tag === delimitedTag(5)) kv.value = input.bytes(end)
+    else if (tag === bytesTag(5)) kv.value = input.bytes(end)
     else if (tag === varintTag(6)) kv.lease = input.id(true)
     else return null
   }
@@ -146,7 +147,7 @@ function keyValue(input: WireReader, end: number): pb.KeyValue | null {
 function onlyList<Item>(input: WireReader, end: number, decode: HotDecoder<Item>): readonly Item[] | null {
   let items: readonly Item[] = NONE
   while (input.at < end) {
-    const item = input.tag() === delimitedTag(1) ? decode(input, input.delimited(end)) : null
+    const item = input.tag() === bytesTag(1) ? decode(input, input.delimited(end)) : null
     if (item === null) return null
     items = appended(items, item)
   }
@@ -164,9 +165,9 @@ function pipedCall(input: WireReader, end: number): pb.PipedCall | null {
     const tag = input.tag()
     if (tag === varintTag(1)) call.number = input.uint32()
     else if (tag === varintTag(2)) call.method = input.int32()
-    else if (tag === delimitedTag(3)) call.request = input.bytes(end)
+    else if (tag === bytesTag(3)) call.request = input.bytes(end)
     else if (tag === varintTag(4)) call.timeout_ms = input.uint32()
-    else if (tag === delimitedTag(5)) {
+    else if (tag === bytesTag(5)) {
       const field = pipedField(input, input.delimited(end))
       if (field === null) return null
       call.metadata = appended(call.metadata, field)
@@ -179,8 +180,8 @@ function pipedField(input: WireReader, end: number): pb.PipedField | null {
   const field = { name: '', value: '' }
   while (input.at < end) {
     const tag = input.tag()
-    if (tag === delimitedTag(1)) field.name = input.string(end)
-    else if (tag === delimitedTag(2)) field.value = input.string(end)
+    if (tag === bytesTag(1)) field.name = input.string(end)
+    else if (tag === bytesTag(2)) field.value = input.string(end)
     else return null
   }
   return ended(input, end, field)
@@ -203,7 +204,7 @@ function pipedAnswer(input: WireReader, end: number): pb.PipedAnswer | null {
   while (input.at < end) {
     const tag = input.tag()
     if (tag === varintTag(1)) answer.number = input.uint32()
-    else if (tag === delimitedTag(2)) answer.response = input.bytes(end)
+    else if (tag === bytesTag(2)) answer.response = input.bytes(end)
     else return null
   }
   return ended(input, end, answer)

@@ -1,6 +1,6 @@
 import type { Init } from './init.js'
 import type * as pb from './messages.js'
-import { delimitedTag, varintTag } from './schema.js'
+import { enclose, writeBytes, writeCount, writeFlag, writeId, writeText } from './wireFields.js'
 import { WireWriter } from './wireWriter.js'
 
 /**
@@ -23,66 +23,33 @@ const FIELD_BYTES = 72
 
 const lengthOf = (bytes: Uint8Array | undefined): number => bytes?.length ?? 0
 
-function count(out: WireWriter, field: number, value: number | undefined): void {
-  if ((value ?? 0) === 0) return
-  out.count(value!)
-  out.varint(varintTag(field))
-}
-
-function id(out: WireWriter, field: number, value: bigint | undefined): void {
-  if (!value) return
-  out.id(value)
-  out.varint(varintTag(field))
-}
-
-const flag = (out: WireWriter, field: number, value: boolean | undefined): void =>
-  count(out, field, value ? 1 : 0)
-
-function bytes(out: WireWriter, field: number, value: Uint8Array | undefined): void {
-  if (lengthOf(value) === 0) return
-  out.bytes(value!)
-  out.varint(delimitedTag(field))
-}
-
-function text(out: WireWriter, field: number, value: string | undefined): void {
-  if (!value) return
-  out.string(value)
-  out.varint(delimitedTag(field))
-}
-
-/** Makes a field of what has been written since the writer had the length `before`. */
-function enclose(out: WireWriter, field: number, before: number): void {
-  out.varint(out.length - before)
-  out.varint(delimitedTag(field))
-}
-
 function putRequest(put: Init<pb.PutRequest>): Uint8Array {
   const out = new WireWriter(SPARE_BYTES + lengthOf(put.key) + lengthOf(put.value))
-  flag(out, 6, put.ignore_lease)
-  flag(out, 5, put.ignore_value)
-  flag(out, 4, put.prev_kv)
-  id(out, 3, put.lease)
-  bytes(out, 2, put.value)
-  bytes(out, 1, put.key)
+  writeFlag(out, 6, put.ignore_lease)
+  writeFlag(out, 5, put.ignore_value)
+  writeFlag(out, 4, put.prev_kv)
+  writeId(out, 3, put.lease)
+  writeBytes(out, 2, put.value)
+  writeBytes(out, 1, put.key)
   return out.finish()
 }
 
 function rangeRequest(range: Init<pb.RangeRequest>): Uint8Array {
   const out = new WireWriter(SPARE_BYTES + lengthOf(range.key) + lengthOf(range.range_end))
-  count(out, 1000, range.max_age_ms)
-  count(out, 13, range.max_create_revision)
-  count(out, 12, range.min_create_revision)
-  count(out, 11, range.max_mod_revision)
-  count(out, 10, range.min_mod_revision)
-  flag(out, 9, range.count_only)
-  flag(out, 8, range.keys_only)
-  flag(out, 7, range.serializable)
-  count(out, 6, range.sort_target)
-  count(out, 5, range.sort_order)
-  count(out, 4, range.revision)
-  count(out, 3, range.limit)
-  bytes(out, 2, range.range_end)
-  bytes(out, 1, range.key)
+  writeCount(out, 1000, range.max_age_ms)
+  writeCount(out, 13, range.max_create_revision)
+  writeCount(out, 12, range.min_create_revision)
+  writeCount(out, 11, range.max_mod_revision)
+  writeCount(out, 10, range.min_mod_revision)
+  writeFlag(out, 9, range.count_only)
+  writeFlag(out, 8, range.keys_only)
+  writeFlag(out, 7, range.serializable)
+  writeCount(out, 6, range.sort_target)
+  writeCount(out, 5, range.sort_order)
+  writeCount(out, 4, range.revision)
+  writeCount(out, 3, range.limit)
+  writeBytes(out, 2, range.range_end)
+  writeBytes(out, 1, range.key)
   return out.finish()
 }
 
@@ -103,14 +70,14 @@ function pipedCall(out: WireWriter, call: Init<pb.PipedCall>): void {
   for (let at = (call.metadata?.length ?? 0) - 1; at >= 0; at--) {
     const { name, value } = call.metadata![at]!
     const beforeField = out.length
-    text(out, 2, value)
-    text(out, 1, name)
+    writeText(out, 2, value)
+    writeText(out, 1, name)
     enclose(out, 5, beforeField)
   }
-  count(out, 4, call.timeout_ms)
-  bytes(out, 3, call.request)
-  count(out, 2, call.method)
-  count(out, 1, call.number)
+  writeCount(out, 4, call.timeout_ms)
+  writeBytes(out, 3, call.request)
+  writeCount(out, 2, call.method)
+  writeCount(out, 1, call.number)
   enclose(out, 1, before)
 }
 
@@ -119,19 +86,19 @@ function pipeResponse(response: Init<pb.PipeResponse>): Uint8Array {
   let size = SPARE_BYTES
   for (const answer of answers) size += SPARE_BYTES + lengthOf(answer.response)
   const out = new WireWriter(size)
-  flag(out, 3, response.closing)
-  count(out, 2, response.calls_max)
+  writeFlag(out, 3, response.closing)
+  writeCount(out, 2, response.calls_max)
   for (let at = answers.length - 1; at >= 0; at--) pipedAnswer(out, answers[at]!)
   return out.finish()
 }
 
 function pipedAnswer(out: WireWriter, answer: Init<pb.PipedAnswer>): void {
   const before = out.length
-  text(out, 6, answer.outcome)
-  text(out, 5, answer.details)
-  count(out, 4, answer.code)
-  flag(out, 3, answer.more)
-  bytes(out, 2, answer.response)
-  count(out, 1, answer.number)
+  writeText(out, 6, answer.outcome)
+  writeText(out, 5, answer.details)
+  writeCount(out, 4, answer.code)
+  writeFlag(out, 3, answer.more)
+  writeBytes(out, 2, answer.response)
+  writeCount(out, 1, answer.number)
   enclose(out, 1, before)
 }

@@ -54,9 +54,6 @@ export const FIXED64 = 1
 export const DELIMITED = 2
 export const FIXED32 = 5
 
-export const varintTag = (field: number): number => field * 8 + VARINT
-export const delimitedTag = (field: number): number => field * 8 + DELIMITED
-
 /** The reflected schema itself; for reflection services. */
 export const schema: protobuf.Root = protobuf.Root.fromJSON(bundle)
 schema.resolveAll()
