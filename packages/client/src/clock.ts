@@ -10,6 +10,9 @@ export interface Clock {
   random(): number
 }
 
+/** Node's timers go off at once if they are given more. */
+export const TIMER_MAX_MS = 2 ** 31 - 1
+
 export const systemClock: Clock = {
   now: () => performance.now(),
   timer: (ms, callback) => {

@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream'
 import type { Metadata, ServiceError } from '@grpc/grpc-js'
 import type { CallFields, CallStatus, InProcessCalls, StreamCall } from '@kvorum/protocol'
-import type { Clock } from './clock.js'
+import { TIMER_MAX_MS, type Clock } from './clock.js'
 import type { GrpcCalls } from './endpoint.js'
 
 type Encode = (message: unknown) => Buffer
@@ -52,9 +52,6 @@ export const ownCalls = (current: OwnServer, clock: Clock): GrpcCalls => {
   // Of what the library's calls take and give, the client uses no more than this.
   return calls as unknown as GrpcCalls
 }
-
-/** Node's timers go off at once where they are given more. */
-const TIMER_MAX_MS = 2 ** 31 - 1
 
 /** Those of gRPC that come about on the caller's side. */
 const STATUS = { ok: 0, cancelled: 1, deadlineExceeded: 4, unavailable: 14 } as const

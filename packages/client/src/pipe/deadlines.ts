@@ -1,5 +1,4 @@
-/** Node's timers go off at once if they are given more. */
-export const TIMER_MAX_MS = 2 ** 31 - 1
+import { TIMER_MAX_MS } from '../clock.js'
 
 /** One timer for the deadlines of many calls, which costs less than a timer for each. Times are those of `performance.now()`. */
 export class Deadlines {

@@ -7,10 +7,11 @@ import {
 } from '@grpc/grpc-js'
 import { IdMap } from '@kvorum/model'
 import { codec, OUTCOME_HEADER, type pb } from '@kvorum/protocol'
+import { TIMER_MAX_MS } from '../clock.js'
 import type { GrpcCalls } from '../endpoint.js'
 import { notConnected } from '../error.js'
 import { metadataOf, NO_HEADERS, tokenIn, type Headers } from '../headers.js'
-import { Deadlines, TIMER_MAX_MS } from './deadlines.js'
+import { Deadlines } from './deadlines.js'
 import { Outbox } from './outbox.js'
 
 const PATH = '/kvorum.v1.Pipe/Open'
