@@ -19,3 +19,11 @@ export function joined(some: Headers, others: Headers): Headers {
   if (some === NO_HEADERS) return others
   return others === NO_HEADERS ? some : { ...some, ...others }
 }
+
+const PRINTABLE_ASCII = /^[ -~]*$/
+
+/** Whether `metadataOf` would take the values. A tracer can put anything in them. */
+export function arePrintable(headers: Headers): boolean {
+  for (const name in headers) if (!PRINTABLE_ASCII.test(headers[name]!)) return false
+  return true
+}

@@ -208,6 +208,33 @@ t.test('calls that are given up, or late', async t => {
   t.match(await last, { code: 'ERR_KV_CLOSED', outcome: 'unknown' })
 })
 
+t.test('each call ends at its own deadline, in whatever order they were made', async t => {
+  const { heard, db } = await piped(t)
+  await busy(db, heard)
+  const patient = db.put('k', 'v', { timeoutMs: 60_000 })
+  const late = [60, 20].map(timeoutMs => failure(db.put('k', 'v', { timeoutMs })))
+  for (const error of await Promise.all(late)) t.match(error, { code: 'ERR_KV_DEADLINE_EXCEEDED' })
+  await until(() => heard.calls.length === 3, 'all went by the stream')
+  heard.answer({ number: heard.calls[0]!.number, response: putResponse })
+  await t.resolves(patient)
+})
+
+t.test('a header that is not printable ASCII is refused, as for a call by itself', async t => {
+  let state = 'a=b'
+  const context = { traceId: '1'.repeat(32), spanId: '1'.repeat(16), traceFlags: 1 }
+  const span = {
+    spanContext: () => ({ ...context, traceState: { serialize: () => state } }),
+    setAttributes: () => undefined,
+    setStatus: () => undefined,
+    end: () => undefined,
+  }
+  const { heard, db } = await piped(t, { tracer: { startSpan: () => span } })
+  await busy(db, heard)
+  state = 'a=é'
+  await t.rejects(db.put('k', 'v', { timeoutMs: 1_000 }), /illegal characters/)
+  t.equal(heard.calls.length, 0)
+})
+
 t.test('what is too large, and more than the server takes, goes by itself', async t => {
   const { heard, db, server } = await piped(t, {}, 3)
   await busy(db, heard)

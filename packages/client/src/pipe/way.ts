@@ -1,7 +1,7 @@
 import { Client, connectivityState, status as Status, type StatusObject } from '@grpc/grpc-js'
 import { pb } from '@kvorum/protocol'
 import type { Target } from '../endpoint.js'
-import type { Headers } from '../headers.js'
+import { arePrintable, type Headers } from '../headers.js'
 import { METHODS } from '../method.js'
 import { IDLE_MS, Pipe } from './pipe.js'
 
@@ -40,6 +40,8 @@ export class Way {
   pipeFor(path: string, request: Uint8Array, headers: Headers): { pipe: Pipe; method: number } | null {
     const method = PIPED.get(path)
     if (method === undefined || request.length > REQUEST_BYTES_MAX) return null
+    // The library refuses such a call.
+    if (!arePrintable(headers)) return null
     if (this.#pipe === null && this.#isWorthOne()) this.#openPipe(headers)
     return this.#pipe?.hasRoom === true ? { pipe: this.#pipe, method } : null
   }
