@@ -15,6 +15,7 @@ import { demandNobodyNamed, tamper } from './demands/tampering.js'
 import { SECOND, type Micros } from './determinism/schedule.js'
 import { Failure } from './invariants/failure.js'
 import { Violation } from './invariants/violation.js'
+import { Handover } from './operators/handover.js'
 import { MembersOperator } from './operators/membersOperator.js'
 import { Mover } from './operators/mover.js'
 import { Nemesis } from './operators/nemesis.js'
@@ -90,6 +91,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const access = new AccessWorkload(cluster)
   const splitter = new Splitter(cluster)
   const operator = new MembersOperator(cluster, splitter)
+  const handover = new Handover(cluster, splitter)
   const merger = new Merger(cluster)
   const mover = new Mover(cluster)
   const upgrader = new Upgrader(cluster)
@@ -103,6 +105,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   nemesis.start()
   operator.start()
   splitter.start()
+  handover.start()
   merger.start()
   mover.start()
   upgrader.start()
@@ -111,6 +114,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   schedule.runUntil(plan.warmUp + plan.safetyTime)
   operator.finish()
   splitter.stop()
+  handover.stop()
   merger.stop()
   mover.stop()
   service.stop()

@@ -281,9 +281,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/requests/dispatch.js',
     text: 'isFilling(group) && isAsked(call)',
     replacement: 'isFilling(group) && !isUnchecked(group) && isAsked(call)',
-    profile: 'shards',
-    draw: 6,
-    seeds: [32],
+    profile: 'catchUps',
+    seeds: [7, 13],
   },
   ...MERGE_MUTANTS,
 ]

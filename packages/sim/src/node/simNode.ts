@@ -52,6 +52,8 @@ export class SimNode {
   state: NodeState | null = null
   life = 0
   paused = false
+  /** Picks the parcels of this node that never arrive. */
+  loses: ((parcel: Parcel) => boolean) | null = null
   /** Of this life: an error was injected that may end it. */
   errorInjected = false
   /** Damage done to durable data by the simulator, ever. */
@@ -328,7 +330,7 @@ export class SimNode {
   }
 
   #carryOut(orders: Orders): void {
-    for (const { to, parcels } of orders.send) this.#transport!.send(to, parcels as Parcel[])
+    for (const { to, parcels } of orders.send) this.#send(to, parcels as Parcel[])
     if (orders.fatal === null && orders.peers !== null)
       this.#transport!.setPeers(orders.peers.peers, orders.peers.removed)
     if (orders.fatal !== null) {
@@ -348,6 +350,12 @@ export class SimNode {
     if (this.status !== 'up') return
     if (orders.again || this.#inbox.length > 0) this.#plan(orders.again ? this.random.int(1, 20) : 5)
     this.#wakeUp(orders.wakeAt)
+  }
+
+  #send(to: NodeId, parcels: Parcel[]): void {
+    const { loses } = this
+    const kept = loses === null ? parcels : parcels.filter(parcel => !loses(parcel))
+    if (kept.length > 0) this.#transport!.send(to, kept)
   }
 
   #persist(order: PersistOrder, then: Orders['sendWhenDurable']): void {

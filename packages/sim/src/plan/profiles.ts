@@ -4,6 +4,7 @@ import { CALM_LINK } from '../network/faults.js'
 import {
   withBrokenClocks,
   withBrokenDisks,
+  withCatchUps,
   withExpiries,
   withMerges,
   withPairs,
@@ -60,6 +61,7 @@ export type ProfileName =
   | 'expiries'
   | 'slowStores'
   | 'shortLogs'
+  | 'catchUps'
   | 'stalls'
   | 'overload'
 
@@ -311,6 +313,8 @@ export function applyProfile(
       return sharded(withSlowStores)
     case 'shortLogs':
       return sharded(withShortLogs)
+    case 'catchUps':
+      return sharded(withCatchUps, ['shards'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
@@ -495,4 +499,5 @@ export const PROFILES: readonly ProfileName[] = [
   'expiries',
   'slowStores',
   'shortLogs',
+  'catchUps',
 ]

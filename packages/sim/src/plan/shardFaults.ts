@@ -1,6 +1,7 @@
 import { LEVEL } from '@kvorum/model'
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
+import { CALM_LINK } from '../network/faults.js'
 import { NEVER, type Recurring, type SwarmOptions } from './swarm.js'
 
 /** Adds one family of faults to a run with several shards. */
@@ -177,4 +178,58 @@ export const withShortLogs: ShardFaults = (base, random) => {
       crash: { every: 3 * SECOND, lastsMax: SECOND, powerLoss: true, allAtOnceChance: 0.1 },
     },
   }
+}
+
+/** A member comes back to a shard that needs a snapshot and a data check, and has to finish a split meanwhile. */
+export const withCatchUps: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = lighten(base, random)
+  // With one shard, a member that lacks it gives up leading the meta group at once.
+  const shards = { dataGroups: 2, oracle: true, dense: false, splitBytes: 0, busyRequests: 0 }
+  const splits = { splitEvery: 30 * SECOND, handsOver: true }
+  return {
+    ...base,
+    cluster: { ...cluster, ...shards, ...splits, nodes: 3, heartbeatMs: 50, electionTimeoutMs: 1_000 },
+    tuning: {
+      ...base.tuning,
+      snapshotEvery: 10,
+      keepEntries: 0,
+      flushBytes: 1_000,
+      keptLogBytesMax: 1,
+      overlayBytesMax: 1_000_000,
+    },
+    workload: {
+      ...workload,
+      kinds: ['registers'],
+      watchers: 0,
+      rate: 50,
+      requestTimeout: SECOND,
+      safetyTime: 8 * SECOND,
+    },
+    users: null,
+    quota: null,
+    upkeep: { compactAfterMs: 0, checkAfterCompactionMs: 0, checkAtStart: true, checkEveryMs: 0 },
+    faults: {
+      ...faults,
+      links: CALM_LINK,
+      crash: { ...faults.crash, ...NEVER },
+      partition: { ...faults.partition, ...NEVER },
+      clog: NEVER,
+      pause: NEVER,
+      wipe: NEVER,
+      oracle: NEVER,
+      membership: NEVER,
+      disk: { ...SOUND_DISK, syncMean: 5 * MILLISECOND },
+    },
+  }
+}
+
+const SOUND_DISK = {
+  slowSyncChance: 0,
+  slowSyncMax: 0,
+  errorChance: 0,
+  fullChance: 0,
+  partialLoss: false,
+  tornWrites: false,
+  bitRotChance: 0,
+  rowRotChance: 0,
 }

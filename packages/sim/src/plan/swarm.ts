@@ -57,6 +57,8 @@ export interface ClusterOptions {
   readonly splitEvery: Micros
   /** Mean time between two merges that are asked for; absent: none is. */
   readonly mergeEvery?: Micros
+  /** A member that waits for a snapshot is made the leader of the meta group in the middle of a split. */
+  readonly handsOver?: boolean
   /** The cluster goes back and forth between two members and one, and each removal comes with a split. */
   readonly pairs?: boolean
   /** A shard with more bytes is split by itself; 0: none is, and none for its load either. */
