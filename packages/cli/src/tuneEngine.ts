@@ -11,5 +11,5 @@ export function tuneEngine(): void {
   setFlagsFromString('--no-allocation-site-pretenuring')
   // A request passes hundreds of short functions, each once. By default they take tens of thousands of requests to be optimised.
   // Only the V8 of Node.js 20 has this flag.
-  if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=12000')
+  if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=2000')
 }
