@@ -9,7 +9,15 @@ export function tuneEngine(): void {
   setFlagsFromString('--no-flush-bytecode')
   // Requests wait long enough for V8 to start making them in the old generation, where dead ones keep young objects alive.
   setFlagsFromString('--no-allocation-site-pretenuring')
-  // A request passes hundreds of short functions, each once. By default they take tens of thousands of requests to be optimised.
-  // Only the V8 of Node.js 20 has this flag.
-  if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=2000')
+  // Only the V8 of Node.js 20 has the flag for this.
+  if (process.versions.node.startsWith('20.')) optimiseSooner()
+}
+
+/** For so long after a start most code is new to V8, and compiling all of it at once would take the CPU from requests. */
+const WARM_UP_MS = 30_000
+
+/** A request passes hundreds of short functions, each once. By default they take tens of thousands of requests to be optimised. */
+function optimiseSooner(): void {
+  setFlagsFromString('--interrupt-budget=12000')
+  setTimeout(() => setFlagsFromString('--interrupt-budget=2000'), WARM_UP_MS).unref()
 }
