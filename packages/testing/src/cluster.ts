@@ -3,6 +3,7 @@ import { foundingMeta, NO_MAINTENANCE } from '@kvorum/node'
 import { rangesBetween } from '@kvorum/placement'
 import { loadConfig, type ServerConfig } from '@kvorum/server'
 import {
+  SOUND_DISK,
   Addresses,
   NO_WITNESS,
   Network,
@@ -17,19 +18,6 @@ import {
 } from '@kvorum/sim'
 import type { History } from './history.js'
 import { Machine } from './machine.js'
-
-/** Of a disk that works. */
-const SOUND_DISK: World['diskFaults'] = {
-  syncMean: 1_000,
-  slowSyncChance: 0,
-  slowSyncMax: 0,
-  errorChance: 0,
-  fullChance: 0,
-  partialLoss: false,
-  tornWrites: false,
-  bitRotChance: 0,
-  rowRotChance: 0,
-}
 
 /** Disks are memory here, so files are small. */
 const LOG = { segmentBytes: 2 ** 20, reserveBytes: 2 ** 12 }

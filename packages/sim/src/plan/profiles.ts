@@ -16,6 +16,7 @@ import {
 } from './shardFaults.js'
 import {
   NEVER,
+  SOUND_DISK,
   NEWEST_DRAW,
   type ClusterOptions,
   type Draw,
@@ -74,17 +75,7 @@ const CALM: FaultOptions = {
   crash: { ...NEVER, powerLoss: true, allAtOnceChance: 0 },
   pause: NEVER,
   wipe: NEVER,
-  disk: {
-    syncMean: 2_000,
-    slowSyncChance: 0,
-    slowSyncMax: 0,
-    errorChance: 0,
-    fullChance: 0,
-    partialLoss: false,
-    tornWrites: false,
-    bitRotChance: 0,
-    rowRotChance: 0,
-  },
+  disk: { ...SOUND_DISK, syncMean: 2_000 },
   clock: { driftMax: 0, wallJumpMax: 0, freeze: NEVER },
   membership: NEVER,
   transfer: NEVER,

@@ -2,7 +2,7 @@ import { LEVEL } from '@kvorum/model'
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
-import { NEVER, type Recurring, type SwarmOptions } from './swarm.js'
+import { NEVER, SOUND_DISK, type Recurring, type SwarmOptions } from './swarm.js'
 
 /** Adds one family of faults to a run with several shards. */
 export type ShardFaults = (swarm: SwarmOptions, random: Random) => SwarmOptions
@@ -221,15 +221,4 @@ export const withCatchUps: ShardFaults = (base, random) => {
       disk: { ...SOUND_DISK, syncMean: 5 * MILLISECOND },
     },
   }
-}
-
-const SOUND_DISK = {
-  slowSyncChance: 0,
-  slowSyncMax: 0,
-  errorChance: 0,
-  fullChance: 0,
-  partialLoss: false,
-  tornWrites: false,
-  bitRotChance: 0,
-  rowRotChance: 0,
 }

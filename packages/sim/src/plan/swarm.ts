@@ -252,6 +252,19 @@ export const isSplit = ({ splitEvery, splitBytes, mergeEvery }: ClusterOptions):
 
 export const NEVER: Recurring = { every: 0, lastsMax: 0 }
 
+/** A disk that works. */
+export const SOUND_DISK: DiskFaults = {
+  syncMean: 1_000,
+  slowSyncChance: 0,
+  slowSyncMax: 0,
+  errorChance: 0,
+  fullChance: 0,
+  partialLoss: false,
+  tornWrites: false,
+  bitRotChance: 0,
+  rowRotChance: 0,
+}
+
 function drawCluster(random: Random): ClusterOptions {
   const heartbeatMs = random.int(50, 150)
   return {
