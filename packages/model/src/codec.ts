@@ -1,5 +1,5 @@
 import { assert } from './assert.js'
-import { copyPart } from './bytes.js'
+import { copyPart, getU64, putU64 } from './bytes.js'
 
 const SCRATCH_BYTES = 2048
 const SPARES_MAX = 8
@@ -47,9 +47,8 @@ export class ByteWriter {
   }
 
   u64(value: bigint): this {
-    if (value === 0n) return this.u32(0).u32(0)
     this.#room(8)
-    this.#length = this.#buffer.writeBigUInt64BE(BigInt.asUintN(64, value), this.#length)
+    this.#length = putU64(this.#buffer, this.#length, value)
     return this
   }
 
@@ -139,7 +138,7 @@ export class ByteReader {
   }
 
   u64(): bigint {
-    return this.#buffer.readBigUInt64BE(this.#take(8))
+    return getU64(this.#buffer, this.#take(8))
   }
 
   varint(): number {

@@ -240,3 +240,10 @@ t.test('a list that promises more items than bytes is refused before it is alloc
   const lie = new ByteWriter().u8(1).u8(6).varint(Number.MAX_SAFE_INTEGER).finish()
   t.throws(() => decodeReply(lie), OURS)
 })
+
+t.test('64 bits are big-endian, and a negative number is its complement', async t => {
+  const written = (value: bigint): string => Buffer.from(new ByteWriter().u64(value).finish()).toString('hex')
+  t.equal(written(0x8102030485060708n), '8102030485060708')
+  t.equal(written(-2n), 'fffffffffffffffe')
+  t.equal(new ByteReader(Buffer.from('8102030485060708', 'hex')).u64(), 0x8102030485060708n)
+})
