@@ -12,6 +12,7 @@ import {
   sessionId,
   type SessionId,
   putU32,
+  putU64,
 } from '@kvorum/model'
 
 /**
@@ -208,22 +209,32 @@ export const parseLeaseKey = (row: Uint8Array): LeaseId | null =>
 
 export function sessionKey(group: GroupId, id: SessionId): Uint8Array {
   const row = groupPrefix(group, GROUP_ROWS.session, 8)
-  row.writeBigUInt64BE(id, 6)
+  putU64(row, 6, id)
   return row
 }
 
 export function sessionReplyKey(group: GroupId, id: SessionId, sequence: number): Uint8Array {
-  const row = groupPrefix(group, GROUP_ROWS.sessionReply, 16)
-  row.writeBigUInt64BE(id, 6)
-  writePosition(row, 14, sequence, false)
+  const row = Buffer.allocUnsafe(SESSION_REPLY_KEY_BYTES)
+  writeSessionReplyKey(row, group, id, sequence)
   return row
+}
+
+export const SESSION_REPLY_KEY_BYTES = 22
+
+/** At the start of `row`. */
+export function writeSessionReplyKey(row: Buffer, group: GroupId, id: SessionId, sequence: number): void {
+  row[0] = TABLES.group
+  putU32(row, 1, group)
+  row[5] = GROUP_ROWS.sessionReply
+  putU64(row, 6, id)
+  writePosition(row, 14, sequence, false)
 }
 
 export const parseSessionKey = (row: Uint8Array): SessionId | null =>
   row.length === 14 ? sessionId(new ByteReader(row.subarray(6)).u64()) : null
 
 export function parseSessionReplyKey(row: Uint8Array): { session: SessionId; sequence: number } | null {
-  if (row.length !== 22) return null
+  if (row.length !== SESSION_REPLY_KEY_BYTES) return null
   const input = new ByteReader(row.subarray(6))
   return { session: sessionId(input.u64()), sequence: Number(input.u64()) }
 }

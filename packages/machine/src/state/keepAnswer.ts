@@ -2,7 +2,7 @@ import type { KeptReply, SessionTag } from '@kvorum/model'
 import { type Overlay, overlayDropLate, overlayPut, overlayPutLate } from '../rows/overlay.js'
 import { sessionReplyKey } from '../rows/rowKeys.js'
 import type { Machine } from './machine.js'
-import { replyRow, sessionRow } from './sessionRows.js'
+import { replyCrc, replyRow, sessionRow } from './sessionRows.js'
 import { acknowledged, forgetReplies, keepReply, type Session, toKeep } from './sessions.js'
 
 /**
@@ -28,9 +28,8 @@ export function keepAnswer(
   if (sequence < session.acknowledgedBelow) return sum
   const kept = toKeep(reply.revision, reply.result)
   keepReply(sessions, session, sequence, kept)
-  const row = (): ReturnType<typeof replyRow> => replyRow(machine, session, sequence, kept)
-  overlayPutLate(overlay, kept, row)
-  return sum + row().crc
+  overlayPutLate(overlay, kept, () => replyRow(machine, session, sequence, kept))
+  return sum + replyCrc(machine, session, sequence, kept)
 }
 
 function acknowledge(machine: Machine, overlay: Overlay, session: Session, below: number): number {

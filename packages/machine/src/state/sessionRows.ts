@@ -1,6 +1,7 @@
 import {
   ByteReader,
   ByteWriter,
+  copyInto,
   type KeptReply,
   leaseId,
   readKeptReply,
@@ -8,8 +9,16 @@ import {
   writeKeptReply,
 } from '@kvorum/model'
 import { CorruptRecordError } from '../rows/corrupt.js'
-import { parseSessionKey, parseSessionReplyKey, sessionKey, sessionReplyKey } from '../rows/rowKeys.js'
-import { openRow, sealedRow } from '../rows/seal.js'
+import { writeVarint } from '../rows/record.js'
+import {
+  parseSessionKey,
+  parseSessionReplyKey,
+  SESSION_REPLY_KEY_BYTES,
+  sessionKey,
+  sessionReplyKey,
+  writeSessionReplyKey,
+} from '../rows/rowKeys.js'
+import { openRow, SEAL_BYTES, sealedRow, sealInBlock } from '../rows/seal.js'
 import type { Machine } from './machine.js'
 import { addSession, keepReply, type Session } from './sessions.js'
 
@@ -36,6 +45,24 @@ export function replyRow(
   const key = sessionReplyKey(machine.group, session.id, sequence)
   const body = writeKeptReply(new ByteWriter(), reply).finish()
   return { key, ...sealedRow(machine.checksum, key, body) }
+}
+
+/** The answers to most writes have a few bytes. */
+const SHORT_REPLY_BYTES = 64
+/** A key, a seal, two varints with a flag between them, and a short answer. */
+const SCRATCH = Buffer.alloc(SESSION_REPLY_KEY_BYTES + SEAL_BYTES + 17 + SHORT_REPLY_BYTES)
+
+/** The CRC of `replyRow`. The digest needs it for every write of a session, but few of these rows are ever written. */
+export function replyCrc(machine: Machine, session: Session, sequence: number, reply: KeptReply): number {
+  const { revision, result } = reply
+  if (!result.ok || result.value.length > SHORT_REPLY_BYTES)
+    return replyRow(machine, session, sequence, reply).crc
+  const { value } = result
+  writeSessionReplyKey(SCRATCH, machine.group, session.id, sequence)
+  const flagAt = writeVarint(SCRATCH, SESSION_REPLY_KEY_BYTES + SEAL_BYTES, revision)
+  SCRATCH[flagAt] = 1
+  const end = copyInto(SCRATCH, writeVarint(SCRATCH, flagAt + 1, value.length), value, 0, value.length)
+  return sealInBlock(machine.checksum, SCRATCH, 0, SESSION_REPLY_KEY_BYTES, end)
 }
 
 export function loadSession(machine: Machine, { key, value }: StoreRow): void {
