@@ -42,14 +42,25 @@ export class MetaChecksum {
     return { key: META_CHECKSUM_ROW, value }
   }
 
-  /** The same batch, with the new sum if it changes. */
-  *covering(writes: Iterable<StoreWrite>): Generator<StoreWrite, void, undefined> {
-    const before = this.#sum
-    for (const write of writes) {
-      if (isMetaRow(write.key)) this.#take(write)
-      yield write
+  /** The same batch, with the new sum if it changes. Every row of the store passes here, and a generator is slower. */
+  covering(writes: Iterable<StoreWrite>): Iterable<StoreWrite> {
+    return { [Symbol.iterator]: () => this.#follow(writes[Symbol.iterator]()) }
+  }
+
+  #follow(writes: Iterator<StoreWrite>): Iterator<StoreWrite> {
+    let written = this.#sum
+    return {
+      next: () => {
+        const next = writes.next()
+        if (next.done !== true) {
+          if (isMetaRow(next.value.key)) this.#take(next.value)
+          return next
+        }
+        if (this.#sum === written) return next
+        written = this.#sum
+        return { value: this.row, done: false }
+      },
     }
-    if (this.#sum !== before) yield this.row
   }
 
   /** `fetch` must read one moment of the store. */

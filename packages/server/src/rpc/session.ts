@@ -15,12 +15,20 @@ const ID_MAX = 2n ** 64n - 1n
 const malformed = (): Result<never> =>
   refuse('malformed', { detail: 'kvorum-session must be ID:SEQUENCE:ACKNOWLEDGED_BELOW' })
 
+/** The writes of a client come in batches, and a bigint is slow to parse. */
+let last = { text: '0', id: 0n }
+
+function idOf(text: string): bigint {
+  if (text !== last.text) last = { text, id: BigInt(text) }
+  return last.id
+}
+
 /** `ID:SEQUENCE:ACKNOWLEDGED_BELOW`, as the metadata `kvorum-session` carries it (proto/kvorum/v1/session.proto). */
 export function readSessionTag(text: string): Result<SessionTag | null> {
   if (text === '') return ok(null)
   const parts = TAG.exec(text)
   if (parts === null) return malformed()
-  const id = BigInt(parts[1]!)
+  const id = idOf(parts[1]!)
   const sequence = Number(parts[2])
   const acknowledgedBelow = Number(parts[3])
   const right =
