@@ -20,6 +20,8 @@ const JUDGED: ReadonlySet<string> = new Set((Object.keys(ERRORS) as ErrorCode[])
 
 const SESSION_GONE = codeOf('sessionNotFound')
 
+type Send<Response> = (timeoutMs: number, headers?: Headers) => Promise<Response>
+
 /** `wanted`: the client's option exactlyOnce. `aside`: carries what the client asks for itself, which no program has to hear of. */
 export function once(inner: Channel, aside: Channel, wanted: boolean | undefined): Channel {
   if (wanted === false) return inner
@@ -59,22 +61,26 @@ class OnceChannel implements Channel {
     return this.#write(method, request, options)
   }
 
-  async #write<Request, Response>(
+  #write<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
     options: CarriedOptions,
   ): Promise<Response> {
-    const { clock } = this.settings
-    const deadline = clock.now() + timeoutOf(this.settings, options)
-    const send = (timeoutMs: number, headers?: Headers): Promise<Response> =>
+    const now = this.settings.clock.now()
+    const deadline = now + timeoutOf(this.settings, options)
+    const send: Send<Response> = (timeoutMs, headers) =>
       this.#inner.unary(
         method,
         request,
         'write',
         Object.assign({}, options, headers ? { timeoutMs, headers } : { timeoutMs }),
       )
-    const place = await this.#sessions.begin(deadline, options)
-    return place === null ? send(deadline - clock.now()) : this.#untilAnswered(send, place, deadline, options)
+    const sendAt = (place: Place | null): Promise<Response> =>
+      place === null
+        ? send(deadline - this.settings.clock.now())
+        : this.#untilAnswered(send, place, deadline, options)
+    const place = this.#sessions.begin(now, deadline, options)
+    return place instanceof Promise ? place.then(sendAt) : sendAt(place)
   }
 
   /** Those that programs have had granted. */
@@ -89,7 +95,7 @@ class OnceChannel implements Channel {
   }
 
   async #untilAnswered<Response>(
-    send: (timeoutMs: number, headers: Headers) => Promise<Response>,
+    send: Send<Response>,
     { session, sequence }: Place,
     deadline: number,
     options: CarriedOptions,

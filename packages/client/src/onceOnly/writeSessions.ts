@@ -57,16 +57,26 @@ export class WriteSessions {
     return this.#leases.has(id)
   }
 
-  /** The place of another write; null: it is a plain one, or its time is up. */
-  async begin(deadline: number, { signal }: CallOptions): Promise<Place | null> {
-    const { clock } = this.#channel.settings
+  /** The place of another write; null: it is a plain one, or its time is up. A promise only if the write has to wait. */
+  begin(now: number, deadline: number, { signal }: CallOptions): Place | null | Promise<Place | null> {
     this.#replaceSlow()
+    if (now < this.#plainUntil || now >= deadline || signal?.aborted === true) return null
+    return this.#freePlace() ?? this.#waitForPlace(deadline, signal)
+  }
+
+  #freePlace(): Place | null {
+    for (const session of this.#sessions) if (session.hasRoom) return { session, sequence: session.begin() }
+    return null
+  }
+
+  async #waitForPlace(deadline: number, signal: AbortSignal | undefined): Promise<Place | null> {
+    const { clock } = this.#channel.settings
     // The plain write needs time as well, and tells best what is wrong.
     const patience = Math.min((deadline - clock.now()) / 2, PATIENCE_MS)
     const until = this.#insistence === 'always' ? deadline : clock.now() + patience
     while (clock.now() >= this.#plainUntil && clock.now() < until && signal?.aborted !== true) {
-      const session = this.#sessions.find(({ hasRoom }) => hasRoom)
-      if (session !== undefined) return { session, sequence: session.begin() }
+      const place = this.#freePlace()
+      if (place !== null) return place
       this.#opening ??= this.#open().finally(() => (this.#opening = null))
       await this.#patiently(this.#opening, until, signal)
       // Those who come next need not wait in vain as well.
