@@ -36,6 +36,21 @@ t.test('a node without a port keeps its data, and answers like any other', async
   )
 })
 
+t.test('serializable reads wait for no turn, and a loop of them does not stop the node', async t => {
+  await using node = await startNode()
+  const read = async (): Promise<string | undefined> =>
+    (await node.db.get('k', { serializable: true }))?.text()
+  await node.db.put('k', '1')
+  let hasWaited = false
+  setImmediate(() => (hasWaited = true))
+  for (let i = 0; i < 20; i++) t.equal(await read(), '1')
+  t.notOk(hasWaited, 'the event loop did not go round')
+
+  const put = node.db.put('k', '2')
+  while ((await read()) !== '2');
+  await put
+})
+
 t.test('three nodes in one process go on when one of them is closed, and take it back', async t => {
   await using cluster = await startCluster()
   const [first, second] = cluster.nodes as [EmbeddedNode, EmbeddedNode]

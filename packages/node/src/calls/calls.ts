@@ -23,7 +23,7 @@ import {
   type Term,
 } from '@kvorum/model'
 import { hurryNews } from '@kvorum/raft'
-import { noteTold } from '../state/headers.js'
+import { keepTerm, noteTold } from '../state/headers.js'
 import { membersKnown } from '../state/membership.js'
 import { note, sendTo, type Turn } from '../state/state.js'
 import { fenceApplied } from './authFences.js'
@@ -149,12 +149,12 @@ function count(calls: Calls, { request, origin }: Call, by: 1 | -1): void {
 }
 
 export function answerCall(turn: Turn, call: Call, header: ReplyHeader, body: Uint8Array): void {
-  finishCall(turn, call, ok({ header: keepTerm(turn, header), body }))
+  finishCall(turn, call, ok({ header: keepTerm(turn.state, header), body }))
 }
 
 /** The same with a reply that need not be bytes, which for a large one is most of the work. */
 export function answerPlainly(turn: Turn, call: Call, header: ReplyHeader, reply: Reply): void {
-  finishCall(turn, call, ok(plainAnswer(keepTerm(turn, header), reply)))
+  finishCall(turn, call, ok(plainAnswer(keepTerm(turn.state, header), reply)))
 }
 
 export function failCall(
@@ -260,10 +260,3 @@ export function expireCalls(turn: Turn): void {
 }
 
 export const nextDeadline = (calls: Calls): Millis => calls.deadlines.next
-
-/** A node never sends a lower term than it has sent or received. */
-function keepTerm(turn: Turn, header: ReplyHeader): ReplyHeader {
-  const { state } = turn
-  if (header.term >= state.seen.term) state.seen.term = header.term
-  return header.term === state.seen.term ? header : { ...header, term: state.seen.term }
-}

@@ -26,6 +26,7 @@ import {
 } from '@kvorum/model'
 import { createNode } from '../create.js'
 import { isSettled, isUnknown, joinAnswer, needsSeat } from '../members/joining.js'
+import { readAtOnce } from '../reads/readAtOnce.js'
 import { authOf } from '../requests/authChanges.js'
 import { shardPlanOf, shardsViewOf } from '../shards/shardsView.js'
 import { isLearnerMember, membersOf, metaLeader } from '../state/membership.js'
@@ -79,6 +80,8 @@ const TURNS_IN_A_ROW = 4
  * acknowledgements wait in it, too.
  */
 const BACKLOG_MS = 50
+/** Reads that are answered between two rounds. A program that embeds the node and reads in a loop must not stop its turns. */
+const READS_AT_ONCE_MAX = 256
 /** The log is covered after this long without a write. */
 const COVER_AFTER_MS = 50
 const DRAIN_MS_MAX = 3_000
@@ -87,7 +90,8 @@ const HEARD_OF_MS = 100
 
 /**
  * Runs one node: gathers what happens into an inbox, takes a turn per round of the event loop, and carries out
- * its orders. Completions come back through the same inbox; nothing else touches the state.
+ * its orders. Completions come back through the same inbox; nothing else touches the state, except for
+ * a read that needs no turn.
  */
 export class NodeRuntime implements KvNode {
   readonly cluster: ClusterId
@@ -114,6 +118,7 @@ export class NodeRuntime implements KvNode {
   #isWriting = false
   /** The last answers went to several callers, whose next requests will come together. */
   #answeredMany = false
+  #readsAtOnce = 0
   #pending = 0
   #closed = false
   #failed = false
@@ -151,14 +156,27 @@ export class NodeRuntime implements KvNode {
 
   ask(request: ClientRequest, timeoutMs: Millis, asker: Asker): RequestId {
     const id = this.#nextRequest++
-    if (this.#closed || this.#failed) {
-      queueMicrotask(() => asker.answered(refuse('stopped'), null))
+    const known = this.#closed || this.#failed ? refuse('stopped') : this.#readAtOnce(request)
+    if (known !== null) {
+      queueMicrotask(() => asker.answered(known, null))
       return id
     }
     asker.askedAt = this.#options.clock.monotonic()
     this.#requests.set(id, asker)
     this.#put({ kind: 'request', id, request, deadline: asker.askedAt + timeoutMs })
     return id
+  }
+
+  #readAtOnce(request: ClientRequest): ClientResult | null {
+    if (this.#readsAtOnce === READS_AT_ONCE_MAX) return null
+    try {
+      const result = readAtOnce(this.#state, request)
+      if (result !== null) this.#readsAtOnce++
+      return result
+    } catch (error) {
+      this.#failInternally(error)
+      return refuse('stopped')
+    }
   }
 
   giveUp(id: RequestId): void {
@@ -321,6 +339,7 @@ export class NodeRuntime implements KvNode {
   #round(): void {
     const { clock } = this.#options
     const until = clock.monotonic() + BACKLOG_MS
+    this.#readsAtOnce = 0
     for (let i = 0; i < TURNS_IN_A_ROW || (this.#inbox.isLong && clock.monotonic() < until); i++) {
       const again = this.#run(input => turn(this.#state, input))
       if (this.#closed || this.#failed) return
@@ -344,7 +363,7 @@ export class NodeRuntime implements KvNode {
       this.#carryOut(orders)
       return orders.again
     } catch (error) {
-      this.#fail(`Internal error, please report it: ${(error as Error).stack ?? String(error)}`)
+      this.#failInternally(error)
       return false
     }
   }
@@ -504,6 +523,10 @@ export class NodeRuntime implements KvNode {
     if (this.#timer !== null) clearTimeout(this.#timer)
     if (this.#coverTimer !== null) clearTimeout(this.#coverTimer)
     this.#rounds.cancel()
+  }
+
+  #failInternally(error: unknown): void {
+    this.#fail(`Internal error, please report it: ${(error as Error).stack ?? String(error)}`)
   }
 
   #fail(reason: string): void {

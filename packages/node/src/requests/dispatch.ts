@@ -26,6 +26,7 @@ import { hashForCall } from '../reads/hashing.js'
 import { answersAged } from '../reads/agedReads.js'
 import { readLocally } from '../reads/localReads.js'
 import { readAtOneRevision } from '../reads/oracleReads.js'
+import { readAtOnce } from '../reads/readAtOnce.js'
 import { answersRecently } from '../reads/recentRevision.js'
 import { hasReadNewer, queueRead, readAt } from '../reads/reads.js'
 import { compactShards } from '../revisions/compactShards.js'
@@ -62,7 +63,9 @@ export function receiveRequest(turn: Turn, id: number, request: ClientRequest, d
   const soon = isAged ? turn.now + turn.state.options.electionTimeoutMs * 2 : Infinity
   const call = openCall(turn, { kind: 'client', id }, request, Math.min(due, soon))
   if (call === null) return
-  if (turn.state.draining) failCall(turn, call, 'stopped')
+  const known = readAtOnce(turn.state, request)
+  if (known !== null) finishCall(turn, call, known)
+  else if (turn.state.draining) failCall(turn, call, 'stopped')
   else routeCall(turn, call)
 }
 

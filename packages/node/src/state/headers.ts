@@ -25,6 +25,12 @@ export function noteTold(state: NodeState, revision: Revision): void {
   state.seen.told = Math.max(state.seen.told, revision)
 }
 
+/** A node never sends a lower term than it has sent or received. */
+export function keepTerm({ seen }: NodeState, header: ReplyHeader): ReplyHeader {
+  if (header.term >= seen.term) seen.term = header.term
+  return header.term === seen.term ? header : { ...header, term: seen.term }
+}
+
 /** The meta group's term as a confirmation of its leader carried it. */
 export const oracleTerm = (state: NodeState): Term =>
   Math.max(state.seen.oracleTerm, state.groups.get(META_GROUP)?.machine.appliedTerm ?? 0)
