@@ -365,6 +365,33 @@ t.test('random operations leave the same in both', async t => {
   await level.close()
 })
 
+t.test('many short scans in one fetch give the same in both, close together or far apart', async t => {
+  const random = chance(78)
+  const memory = new MemoryEngine()
+  const level = await LevelEngine.open(newDirectory())
+  t.teardown(() => level.close())
+  const keyOf = (number: number): string => String(number).padStart(5, '0')
+  for (let round = 0; round < 200; round++) {
+    const batch = Array.from({ length: 40 }, () => keyOf(pick(random, 2_000))).map(key =>
+      random() < 0.4 ? del(key) : put(key, 'v'),
+    )
+    await Promise.all([memory.batch(batch, noSync), level.batch(batch, noSync)])
+    const from = pick(random, 2_000)
+    const width = [20, 200, 2_000][round % 3]!
+    const scans = Array.from({ length: 32 + pick(random, 60) }, () => {
+      const start = from + pick(random, width)
+      return scanOf(keyOf(start), keyOf(start + pick(random, random() < 0.9 ? 4 : 200)), {
+        reverse: random() < 0.05,
+        values: random() < 0.05,
+        rowsMax: 1 + pick(random, random() < 0.5 ? 3 : 64),
+        bytesMax: pick(random, 300),
+      })
+    })
+    const need = { gets: [], scans }
+    t.equal(plain(await level.fetch(need)), plain(await memory.fetch(need)), `round ${round}`)
+  }
+})
+
 const plain = ({ values, pages }: StoreAnswer): string =>
   JSON.stringify([
     values.map(value => (value === null ? null : toHex(value))),

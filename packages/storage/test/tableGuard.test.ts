@@ -94,6 +94,21 @@ t.test('a read verifies only the blocks near its keys', async t => {
   await engine.close()
 })
 
+t.test('scans that share a read fail if a key rots between them', async t => {
+  const store = await storeWithTwoTables(t)
+  const engine = await store.open()
+  const between = Array.from({ length: ROWS - 2 }, (_, row) => ({ key: keyOf(row + 1), value: null }))
+  await engine.batch(between, { sync: false })
+  hideRow(store, 300)
+  store.wait()
+  const scans = Array.from({ length: 32 }, (_, nth) => {
+    const gte = keyOf(nth < 8 ? 0 : ROWS - 1)
+    return { ...ALL, gte, lt: Buffer.concat([gte, Buffer.of(0)]), values: false }
+  })
+  await t.rejects(engine.fetch({ gets: [], scans }), DAMAGE)
+  await engine.close()
+})
+
 t.test('wherever a table rots, no answer is wrong', async t => {
   const { size } = statSync((await storeWithTwoTables(t)).newest)
   const inData = Array.from({ length: 12 }, (_, i) => Math.floor((i * size) / 12))

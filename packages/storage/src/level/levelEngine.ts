@@ -240,8 +240,8 @@ export class LevelEngine implements StateEngine {
     try {
       this.#guard.prepare()
       const values = need.gets.length === 0 ? [] : await this.#db.getMany([...need.gets], { snapshot })
-      const pages = await readPages(this.#db, need.scans, snapshot)
-      await this.#guard.verify(need, pages)
+      const { pages, ran } = await readPages(this.#db, need.scans, snapshot)
+      await this.#guard.verify({ gets: need.gets, scans: ran.scans }, ran.pages)
       return { values: values.map(value => value ?? null), pages }
     } catch (error) {
       throw ioError('read', error)

@@ -1,6 +1,7 @@
 import type { ClassicLevel } from 'classic-level'
 import { assert, EMPTY, type StorePage, type StoreRow, type StoreScan } from '@kvorum/model'
 import { takesRow } from '../engine.js'
+import { nearGroups, readNear, type ReadPage } from './nearScans.js'
 
 /** `level` exports the same class; its types leave out approximateSize, so it is imported from where it lives. */
 export type Database = ClassicLevel<Uint8Array, Uint8Array>
@@ -13,19 +14,41 @@ const READ_BYTES_MAX = 256 * 1024
 /** Scans that are open at a time. One after the other, each would wait for the event loop several times. */
 const SCANS_AT_ONCE = 32
 
+export interface Pages {
+  /** One for each scan that was asked for. */
+  readonly pages: StorePage[]
+  /** The scans that LevelDB ran for them, and their pages. Damage anywhere in these could have hidden a row. */
+  readonly ran: { readonly scans: StoreScan[]; readonly pages: StorePage[] }
+}
+
 /** Ends only when none of its scans is open any more, also where one has failed. */
 export async function readPages(
   db: Database,
   scans: readonly StoreScan[],
   snapshot: Snapshot,
-): Promise<StorePage[]> {
-  const pages: StorePage[] = []
-  for (let at = 0; at < scans.length; at += SCANS_AT_ONCE) {
-    const reads = scans.slice(at, at + SCANS_AT_ONCE).map(scan => readPage(db, scan, snapshot))
-    if (reads.length > 1) await Promise.allSettled(reads)
-    for (const read of reads) pages.push(await read)
+): Promise<Pages> {
+  const ran: Pages['ran'] = { scans: [], pages: [] }
+  const read: ReadPage = async scan => {
+    const page = await readPage(db, scan, snapshot)
+    ran.scans.push(scan)
+    ran.pages.push(page)
+    return page
   }
-  return pages
+  const pages: StorePage[] = []
+  const readGroup = async (group: readonly number[]): Promise<void> => {
+    const found = await readNear(
+      group.map(at => scans[at]!),
+      read,
+    )
+    for (const [nth, at] of group.entries()) pages[at] = found[nth]!
+  }
+  const groups = nearGroups(scans)
+  for (let at = 0; at < groups.length; at += SCANS_AT_ONCE) {
+    const reads = groups.slice(at, at + SCANS_AT_ONCE).map(readGroup)
+    if (reads.length > 1) await Promise.allSettled(reads)
+    for (const done of reads) await done
+  }
+  return { pages, ran }
 }
 
 /** Rejects if LevelDB has stepped over damage on its way. */
