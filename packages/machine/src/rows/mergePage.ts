@@ -49,10 +49,7 @@ interface Overrides {
 
 /** The newest write per row in the covered range, in scan order; the range shrinks if they are very many. */
 function collect(layers: readonly LayerView[], scan: StoreScan, covered: Covered): Overrides {
-  const start = toKeyString(scan.reverse ? scan.lt : scan.gte)
-  const sources = layers.flatMap(view =>
-    view.layer.sorted(scan.gte, scan.lt).map(run => new RunScan(view, run, start, covered.end, scan.reverse)),
-  )
+  const sources = sourcesOf(layers, scan, covered.end)
   const writes: StoreWrite[] = []
   const writesMax = 2 * scan.rowsMax
   let bytes = 0
@@ -67,6 +64,19 @@ function collect(layers: readonly LayerView[], scan: StoreScan, covered: Covered
     const next = afterRow(scan, write.key)
     return { writes, covered: { end: toKeyString(next), next } }
   }
+}
+
+/** The runs that have rows for the scan, newest first. */
+function sourcesOf(layers: readonly LayerView[], { gte, lt, reverse }: StoreScan, end: string): RunScan[] {
+  const start = toKeyString(reverse ? lt : gte)
+  const sources: RunScan[] = []
+  for (const view of layers) {
+    for (const run of view.layer.sorted(gte, lt)) {
+      const source = new RunScan(view, run, start, end, reverse)
+      if (source.key !== null) sources.push(source)
+    }
+  }
+  return sources
 }
 
 /** The one that stands at the first row of all; of equal ones the newest run's. */

@@ -103,12 +103,18 @@ export function* scanRows(view: View, scans: readonly StoreScan[]): Step<MergedP
   const ahead = scans.map(scan => aheadPage(view.ahead, scan))
   if (ahead.every(page => page !== null)) {
     const layers = view.layers()
-    return ahead.map((page, i) => mergePage([...layers, ...page.layers], scans[i]!, page.page))
+    return ahead.map((page, i) => mergePage(withDropped(layers, page.layers), scans[i]!, page.page))
   }
   const layers = view.layers()
   const answer = yield { gets: [], scans }
   return scans.map((scan, i) => mergePage(layers, scan, answer.pages[i]!))
 }
+
+/** The layers of now, and behind them those of an earlier moment that have gone to the store since. */
+const withDropped = (now: readonly LayerView[], earlier: readonly LayerView[]): LayerView[] => [
+  ...now,
+  ...earlier.filter(old => !now.some(({ layer, size }) => layer === old.layer && size >= old.size)),
+]
 
 function aheadPage(
   ahead: Ahead | null,
