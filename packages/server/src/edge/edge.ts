@@ -1,13 +1,5 @@
-import { randomBytes } from 'node:crypto'
 import { Registry } from 'prom-client'
-import {
-  leaseId,
-  type KvNode,
-  type LeaseId,
-  type NodeStatus,
-  type ReplyHeader,
-  type Term,
-} from '@kvorum/model'
+import { type KvNode, type LeaseId, type NodeStatus, type ReplyHeader, type Term } from '@kvorum/model'
 import {
   answerEncoder,
   toHeader,
@@ -37,6 +29,7 @@ import { Quotas } from '../quotas/quotas.js'
 import { NO_TLS, type TlsStatus } from '../tls/setup.js'
 import type { Tracing } from '../tracing/tracing.js'
 import { watchLeader, type LeaderWatch } from './leader.js'
+import { createLeaseIds } from './leaseIds.js'
 import { Overload } from './overload.js'
 import { PageRoom } from './pageRoom.js'
 import { Rates } from './rates.js'
@@ -206,7 +199,7 @@ export function createEdge(
     times: sources.times,
     clusterTimes: new ClusterTimes(overview, sources.times),
     transfers: new Transfers(snapshots),
-    pickLeaseId: randomLeaseId,
+    pickLeaseId: createLeaseIds(),
     state,
     answers: answerEncoder({ cluster: node.cluster, member: node.self }),
     pages,
@@ -221,11 +214,6 @@ export function closeEdge(edge: Edge): void {
   edge.overview.close()
   edge.clusterTimes.close()
   edge.transfers.close()
-}
-
-function randomLeaseId(): LeaseId {
-  const id = BigInt.asUintN(63, randomBytes(8).readBigUInt64BE(0))
-  return leaseId(id === 0n ? 1n : id)
 }
 
 /** The header of an answer: who answers, at which revision, in which term. */
