@@ -14,27 +14,27 @@ export const METHOD = {
 
 const WIRE = { varint: 0, bytes: 2 } as const
 
-function varint(value: number): Buffer {
+function varint(value: number | bigint): Buffer {
   const bytes: number[] = []
-  let rest = value
-  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes.push((rest % 0x80) | 0x80)
-  bytes.push(rest)
+  let rest = BigInt(value)
+  for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80)
+  bytes.push(Number(rest))
   return Buffer.from(bytes)
 }
 
 const bytesField = (field: number, value: Uint8Array): Buffer =>
   Buffer.concat([varint(field * 8 + WIRE.bytes), varint(value.length), value])
-const varintField = (field: number, value: number): Buffer =>
+const varintField = (field: number, value: number | bigint): Buffer =>
   Buffer.concat([varint(field * 8 + WIRE.varint), varint(value)])
 
 export const putRequest = (key: Uint8Array, value: Uint8Array): Buffer =>
   Buffer.concat([bytesField(1, key), bytesField(2, value)])
 
-export const leasedPutRequest = (key: Uint8Array, lease: number): Buffer =>
+export const leasedPutRequest = (key: Uint8Array, lease: bigint): Buffer =>
   Buffer.concat([bytesField(1, key), varintField(3, lease)])
 
-export const grantRequest = (id: number, ttl: number): Buffer =>
-  Buffer.concat([varintField(1, ttl), varintField(2, id)])
+/** The server chooses the id. */
+export const grantRequest = (ttl: number): Buffer => varintField(1, ttl)
 
 export const rangeRequest = (key: Uint8Array): Buffer => bytesField(1, key)
 
@@ -72,6 +72,8 @@ export function readStatus(body: Buffer): MemberStatus {
 export const readRevision = (body: Buffer): number =>
   Number(numberOf(fields(bytesOf(fields(body).get(1))).get(3)))
 /** DeleteRangeResponse.deleted */
+export const readLease = (body: Buffer): bigint => numberOf(fields(body).get(2))
+
 export const readDeleted = (body: Buffer): number => Number(numberOf(fields(body).get(2)))
 /** RangeResponse.count */
 export const readCount = (body: Buffer): number => Number(numberOf(fields(body).get(4)))

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from '../cluster.js'
 import type { Clusters } from '../clusters.js'
-import { grantRequest, leasedPutRequest, METHOD, putRequest } from '../messages.js'
+import { grantRequest, leasedPutRequest, METHOD, putRequest, readLease } from '../messages.js'
 import { Prober } from '../prober.js'
 import { figure, markdownTable } from '../table.js'
 import { clientOf, costOf, times } from './work.js'
@@ -37,8 +37,8 @@ async function grant(cluster: Cluster, count: number): Promise<void> {
     const ttl = Math.ceil((end - performance.now()) / 1_000)
     if (ttl < TTL_MIN)
       throw new Error(`this machine grants fewer than ${GRANTS_PER_SECOND} leases per second`)
-    await connection.call(METHOD.leaseGrant, grantRequest(number + 1, ttl), CALL_MS)
-    await connection.call(METHOD.put, leasedPutRequest(Buffer.from(`leased/${number}`), number + 1), CALL_MS)
+    const lease = readLease(await connection.call(METHOD.leaseGrant, grantRequest(ttl), CALL_MS))
+    await connection.call(METHOD.put, leasedPutRequest(Buffer.from(`leased/${number}`), lease), CALL_MS)
   })
   connection.close()
   await sleep(end - performance.now())
