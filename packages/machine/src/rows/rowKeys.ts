@@ -188,10 +188,14 @@ export const readDescending = (row: Uint8Array, at: number): number => {
 
 const groupPrefix = (group: GroupId, kind: number, tail: number): Buffer => {
   const row = Buffer.allocUnsafe(6 + tail)
+  writeGroupPrefix(row, group, kind)
+  return row
+}
+
+function writeGroupPrefix(row: Buffer, group: GroupId, kind: number): void {
   row[0] = TABLES.group
   row.writeUInt32BE(group, 1)
   row[5] = kind
-  return row
 }
 
 /** A row there is one of per group. */
@@ -200,7 +204,7 @@ export const groupKey = (group: GroupId, row: keyof typeof GROUP_ROWS): Uint8Arr
 
 export function leaseKey(group: GroupId, id: LeaseId): Uint8Array {
   const row = groupPrefix(group, GROUP_ROWS.lease, 8)
-  row.writeBigUInt64BE(BigInt.asUintN(64, id), 6)
+  putU64(row, 6, id)
   return row
 }
 
@@ -223,9 +227,7 @@ export const SESSION_REPLY_KEY_BYTES = 22
 
 /** At the start of `row`. */
 export function writeSessionReplyKey(row: Buffer, group: GroupId, id: SessionId, sequence: number): void {
-  row[0] = TABLES.group
-  putU32(row, 1, group)
-  row[5] = GROUP_ROWS.sessionReply
+  writeGroupPrefix(row, group, GROUP_ROWS.sessionReply)
   putU64(row, 6, id)
   writePosition(row, 14, sequence, false)
 }
@@ -246,7 +248,7 @@ export function attachmentKey(id: LeaseId, key: Uint8Array): Uint8Array {
   row[0] = TABLES.group
   row.writeUInt32BE(ALL_GROUPS, 1)
   row[5] = GROUP_ROWS.attachment
-  row.writeBigUInt64BE(BigInt.asUintN(64, id), 6)
+  putU64(row, 6, id)
   return row
 }
 
@@ -292,7 +294,7 @@ export function groupRows(group: GroupId, kind?: keyof typeof GROUP_ROWS): RowRa
 /** The keys of the range that are attached to the lease. */
 export function attachmentRows(range: KeyRange, id: LeaseId): RowRange {
   const all = groupPrefix(ALL_GROUPS, GROUP_ROWS.attachment, 8)
-  all.writeBigUInt64BE(BigInt.asUintN(64, id), 6)
+  putU64(all, 6, id)
   const gte = range.start.length === 0 ? all : attachmentKey(id, range.start)
   const lt = range.end === null ? prefixEnd(all) : attachmentKey(id, range.end)
   assert(lt !== null, () => 'a table prefix has an end')
