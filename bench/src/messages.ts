@@ -71,9 +71,9 @@ export function readStatus(body: Buffer): MemberStatus {
 /** Of the header that begins every response of KV. */
 export const readRevision = (body: Buffer): number =>
   Number(numberOf(fields(bytesOf(fields(body).get(1))).get(3)))
-/** DeleteRangeResponse.deleted */
+/** LeaseGrantResponse.ID */
 export const readLease = (body: Buffer): bigint => numberOf(fields(body).get(2))
-
+/** DeleteRangeResponse.deleted */
 export const readDeleted = (body: Buffer): number => Number(numberOf(fields(body).get(2)))
 /** RangeResponse.count */
 export const readCount = (body: Buffer): number => Number(numberOf(fields(body).get(4)))

@@ -88,6 +88,9 @@ export function putU32(bytes: Uint8Array, at: number, value: number): number {
 }
 
 /** Reads what `putU32` writes. The four bytes must be there. */
+export const getU32 = (bytes: Uint8Array, at: number): number =>
+  ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
+
 /** V8 compiles the 64-bit methods of a DataView to a few instructions. Those of Buffer make several bigints. */
 const WORD = new DataView(new ArrayBuffer(8))
 
@@ -102,6 +105,3 @@ export function getU64(bytes: Uint8Array, at: number): bigint {
   WORD.setUint32(4, getU32(bytes, at + 4))
   return WORD.getBigUint64(0)
 }
-
-export const getU32 = (bytes: Uint8Array, at: number): number =>
-  ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0

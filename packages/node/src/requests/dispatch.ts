@@ -63,6 +63,7 @@ export function receiveRequest(turn: Turn, id: number, request: ClientRequest, d
   const soon = isAged ? turn.now + turn.state.options.electionTimeoutMs * 2 : Infinity
   const call = openCall(turn, { kind: 'client', id }, request, Math.min(due, soon))
   if (call === null) return
+  // The runtime has usually tried this already. Trying it here, too, puts it under the simulator's checks.
   const known = readAtOnce(turn.state, request)
   if (known !== null) finishCall(turn, call, known)
   else if (turn.state.draining) failCall(turn, call, 'stopped')
