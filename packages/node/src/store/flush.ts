@@ -62,7 +62,8 @@ export const createFlushing = (): Flushing => ({
 export function driveFlush(turn: Turn): void {
   const { flushing, overlay, options } = turn.state
   dropStored(turn)
-  for (const group of flushing.dirty) if (wantsPurge(turn, group)) flushing.wantSync = true
+  for (const group of flushing.dirty)
+    if (wantsPurge(turn, group) && !awaitsSync(flushing, group)) flushing.wantSync = true
   const { flushBytes, flushRows } = options.limits
   const isLarge = overlay.activeBytes >= flushBytes || overlay.active.size >= flushRows
   if (isLarge || flushing.wantSync) cutBatch(turn)
@@ -180,6 +181,10 @@ function wantsPurge(turn: Turn, group: Group): boolean {
     bytesUpTo(logBytes, to) - bytesUpTo(logBytes, raft.base.index) >= snapshotBytes
   )
 }
+
+/** Its log is purged when that batch is stored. Until then it looks too long in every turn, and each would ask for another sync. */
+const awaitsSync = ({ out, queue }: Flushing, { id }: Group): boolean =>
+  [out, ...queue].some(batch => batch !== null && batch.sync && batch.applied.has(id))
 
 /** Lets the log forget what the store holds durably, but for a tail that slow followers may still want. */
 function purge(turn: Turn, group: Group): void {
