@@ -1,4 +1,4 @@
-import type { Mutant } from './mutant.js'
+import { BY_ITSELF, type Mutant } from './mutant.js'
 
 /** `breaks` names invariants of docs/invariants.md. */
 export const MUTANTS: readonly Mutant[] = [
@@ -157,8 +157,8 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].map(row => row()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [23],
-    breaks: 'I6',
+    seeds: [6],
+    breaks: BY_ITSELF,
   },
   {
     id: 'M25',

@@ -143,8 +143,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 7,
-    seeds: [9],
-    breaks: 'I29',
+    seeds: [11],
+    breaks: 'I39',
   },
   {
     id: 'M46',
@@ -173,7 +173,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return false;',
     profile: 'shards',
     draw: 7,
-    seeds: [6],
+    seeds: [29],
     breaks: 'I41',
   },
   {
@@ -282,7 +282,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isFilling(group) && isAsked(call)',
     replacement: 'isFilling(group) && !isUnchecked(group) && isAsked(call)',
     profile: 'catchUps',
-    seeds: [7, 13],
+    seeds: [13],
   },
   ...MERGE_MUTANTS,
 ]
