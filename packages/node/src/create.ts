@@ -1,4 +1,4 @@
-import { FIRST_LEVEL, META_GROUP, NO_REPLICA, type GroupId, type Replica } from '@kvorum/model'
+import { FIRST_LEVEL, IdMap, META_GROUP, NO_REPLICA, type GroupId, type Replica } from '@kvorum/model'
 import { createOperationCounts, createOverlay, storedGroups } from '@kvorum/machine'
 import type { ShardDescriptor } from '@kvorum/placement'
 import { createBeats } from './beats.js'
@@ -76,7 +76,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     configs: new Map(),
     beats: createBeats(),
     calls: createCalls(firstIdOf(initial.identity.boot)),
-    tasks: new Map(),
+    tasks: new IdMap(),
     sharedClearing: [],
     alarms: createAlarmDuty(),
     compactions: createCompactionDuty(),

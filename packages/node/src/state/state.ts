@@ -110,7 +110,7 @@ export interface NodeState {
   /** Rows may be missing in the state store without a trace: what it loads is looked through first. */
   readonly storeInDoubt: boolean
   readonly diskRoom: DiskRoom
-  readonly tasks: Map<number, Task>
+  readonly tasks: IdMap<Task>
   readonly sharedClearing: ClearingPass
 
   // watch

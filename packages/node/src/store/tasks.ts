@@ -105,16 +105,17 @@ function closeView<Value>(turn: Turn, work: Work<Value>): void {
 
 /** The group's data was replaced or is no longer trusted: its work ends without answers from it. */
 export function dropTasks(turn: Turn, group: GroupId): void {
-  for (const [id, task] of turn.state.tasks) {
-    if (!task.groups.includes(group)) continue
-    turn.state.tasks.delete(id)
-    task.drop(turn)
-  }
+  const { tasks } = turn.state
+  const ofGroup = tasks.entries().filter(([, task]) => task.groups.includes(group))
+  if (ofGroup.length === 0) return
+  for (const [id, task] of ofGroup.sort(([a], [b]) => a - b)) if (tasks.delete(id)) task.drop(turn)
+  // Work that fails may begin other work.
+  dropTasks(turn, group)
 }
 
 /** The oldest fetch that still relies on the overlay layers of its time; Infinity when none does. */
 export function oldestHold(turn: Turn): number {
   let oldest = Infinity
-  for (const [id, task] of turn.state.tasks) if (task.holdsLayers && id < oldest) oldest = id
+  for (const [id, task] of turn.state.tasks.entries()) if (task.holdsLayers && id < oldest) oldest = id
   return oldest
 }
