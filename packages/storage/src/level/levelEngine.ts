@@ -2,8 +2,8 @@ import { ClassicLevel } from 'classic-level'
 import type { KeyRange, Millis, StoreAnswer, StoreNeed, StoreWrite } from '@kvorum/model'
 import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
+import { Batches } from './batches.js'
 import { cutBack, type CutBatches } from './cutBack.js'
-import { fillBatch } from './fillBatch.js'
 import { LevelLogs } from './levelLogs.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { readPages, type Database, type Snapshot } from './page.js'
@@ -54,6 +54,7 @@ const OPEN_TABLES_MAX = 8_192
 export class LevelEngine implements StateEngine {
   readonly found: FoundStore
   readonly #db: Database
+  readonly #batches: Batches
   readonly #logs: LevelLogs
   readonly #guard: TableGuard
   /** The first write of every batch. */
@@ -71,6 +72,7 @@ export class LevelEngine implements StateEngine {
     this.#guard = guard
     this.#logs = logs
     this.#db = db
+    this.#batches = new Batches(() => db.batch())
     this.found = found
     this.#mark = encodeMark({ opens: false, start: found.lastStart ?? 0 })
   }
@@ -153,12 +155,8 @@ export class LevelEngine implements StateEngine {
 
   async #write(writes: Iterable<StoreWrite>, sync: boolean): Promise<void> {
     this.#guard.prepare()
-    const batch = this.#db.batch().put(MARK_KEY, this.#mark)
-    const rows = await fillBatch(batch, writes)
-    // A sync with nothing to write still has to reach the disk.
-    if (rows === 0 && !sync) return batch.close()
-    await batch.write({ sync })
-    await (sync ? this.#logs.sync() : this.#logs.look())
+    const isWritten = await this.#batches.write({ key: MARK_KEY, value: this.#mark }, writes, { sync })
+    if (isWritten) await (sync ? this.#logs.sync() : this.#logs.look())
   }
 
   fetch(need: StoreNeed, view?: ViewId): Promise<StoreAnswer> {
