@@ -1,4 +1,4 @@
-import { LIMITS, META_GROUP, nodeId, refuse } from '@kvorum/model'
+import { ALL_KEYS, LIMITS, META_GROUP, nodeId, ok, refuse } from '@kvorum/model'
 import t from 'tap'
 import { Inbox } from '#src/driver/inbox.js'
 import type { Input, Parcel } from '#src/state/types.js'
@@ -49,6 +49,44 @@ t.test('a frame of many parcels is taken in pieces, and nothing overtakes it', a
     ['reply 3', 'reply 4', 'reply 5'],
     ['request 10'],
   ])
+})
+
+const write = (id: number, bytes: number, ranges = [ALL_KEYS]): Input => ({
+  kind: 'request',
+  id,
+  request: { kind: 'write', ranges, command: new Uint8Array(bytes) },
+  deadline: 0,
+})
+const answer = (id: number, bytes: number): Parcel => ({
+  kind: 'reply',
+  id,
+  result: ok({ header: { revision: 1, term: 1 }, body: new Uint8Array(bytes) }),
+})
+const lengthsOf = (inputs: readonly Input[]): number[] =>
+  turnsOf(filled(inputs), TURN).map(turn => turn.length)
+
+t.test('a turn takes four times as many small writes, and answers to them', async t => {
+  const all = ids(5 * TURN)
+  t.same(lengthsOf(all.map(id => write(id, 300))), [4 * TURN, TURN])
+  t.same(lengthsOf([frame(all.map(id => answer(id, 3)))]), [4 * TURN, TURN])
+  const usual = ids(5).map(() => TURN)
+  t.same(lengthsOf(all.map(id => write(id, 5_000))), usual, 'large writes')
+  t.same(lengthsOf(all.map(id => write(id, 300, [ALL_KEYS, ALL_KEYS]))), usual, 'writes of several ranges')
+  t.same(lengthsOf([frame(all.map(id => answer(id, 300)))]), usual, 'answers with data')
+})
+
+t.test('light and heavy inputs in one frame all come out, once and in order', async t => {
+  const parcels = ids(CROWD).map(id => answer(id, id % 3 === 0 ? 300 : 3))
+  for (const max of [1, 3, TURN]) {
+    const inbox = filled([frame(parcels), write(0, 300)])
+    t.same(
+      turnsOf(inbox, max)
+        .flat()
+        .filter(name => name !== 'request 0'),
+      namesOf([frame(parcels)]),
+    )
+    t.notOk(inbox.isLong)
+  }
 })
 
 t.test('answers and completions pass a crowd of requests, which keep their order', async t => {

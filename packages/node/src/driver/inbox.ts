@@ -1,5 +1,6 @@
 import { LIMITS, Queue } from '@kvorum/model'
 import type { Input, Parcel } from '../state/types.js'
+import { weightOf, weightOfOne } from './inputWeight.js'
 
 /** Of a turn, the part that is let in of the held requests however much else waits: they are never starved. */
 const HELD_SHARE_MIN = 1 / 4
@@ -18,11 +19,11 @@ export class Inbox {
 
   /** More than a turn can take. */
   get isLong(): boolean {
-    return this.#next.size + this.#held.size > LIMITS.turnInputsMax
+    return this.#next.weight + this.#held.weight > LIMITS.turnInputsMax
   }
 
   put(input: Input): void {
-    if (this.#held.length === 0 && this.#next.size + sizeOf(input) <= LIMITS.turnInputsMax)
+    if (this.#held.length === 0 && this.#next.weight + weightOf(input) <= LIMITS.turnInputsMax)
       return this.#next.push(input)
     if (changesPeer(input)) {
       this.#letIn(Infinity)
@@ -31,9 +32,9 @@ export class Inbox {
     else (input.kind === 'request' || input.kind === 'cancel' ? this.#held : this.#next).push(input)
   }
 
-  /** The first of them. Every parcel of a peer counts as one, and what does not fit of a frame stays in front. */
+  /** The first of them, until they weigh `max`. What does not fit of a frame stays in front. */
   take(max: number): readonly Input[] {
-    if (this.#held.length > 0) this.#letIn(Math.max(max - this.#next.size, Math.ceil(max * HELD_SHARE_MIN)))
+    if (this.#held.length > 0) this.#letIn(Math.max(max - this.#next.weight, Math.ceil(max * HELD_SHARE_MIN)))
     return this.#next.take(max)
   }
 
@@ -44,8 +45,8 @@ export class Inbox {
       this.#next.push({ ...frame, parcels: frame.parcels.filter(parcel => !isRequest(parcel)) })
   }
 
-  #letIn(count: number): void {
-    for (const input of this.#held.take(count)) this.#next.push(input)
+  #letIn(weight: number): void {
+    for (const input of this.#held.take(weight)) this.#next.push(input)
   }
 }
 
@@ -53,8 +54,7 @@ type Frame = Extract<Input, { kind: 'parcels' }>
 
 /** Inputs in order. */
 class Line {
-  /** With every parcel counted. */
-  size = 0
+  weight = 0
   readonly #inputs = new Queue<Input>()
   /** Parcels of the first input that have been taken. */
   #begun = 0
@@ -65,31 +65,33 @@ class Line {
 
   push(input: Input): void {
     this.#inputs.push(input)
-    this.size += sizeOf(input)
+    this.weight += weightOf(input)
   }
 
   take(max: number): Input[] {
     const taken: Input[] = []
     for (let left = max; left > 0 && this.length > 0;) {
       const piece = this.#takePiece(left)
+      const weight = weightOf(piece)
       taken.push(piece)
-      left -= sizeOf(piece)
-      this.size -= sizeOf(piece)
+      left -= weight
+      this.weight -= weight
     }
     return taken
   }
 
   #takePiece(max: number): Input {
     const first = this.#inputs.first!
+    if (first.kind !== 'parcels') return this.#inputs.shift()!
+    const { parcels } = first
     const from = this.#begun
-    if (first.kind !== 'parcels' || (from === 0 && first.parcels.length <= max)) return this.#inputs.shift()!
-    this.#begun = from + max < first.parcels.length ? from + max : 0
+    let to = from
+    for (let left = max; left > 0 && to < parcels.length; to++) left -= weightOfOne(parcels[to]!)
+    this.#begun = to < parcels.length ? to : 0
     if (this.#begun === 0) this.#inputs.shift()
-    return { ...first, parcels: first.parcels.slice(from, from + max) }
+    return to - from === parcels.length ? first : { ...first, parcels: parcels.slice(from, to) }
   }
 }
-
-const sizeOf = (input: Input): number => (input.kind === 'parcels' ? input.parcels.length : 1)
 
 const kindOf = (parcel: Parcel): Parcel['kind'] => (parcel.kind === 'relayed' ? parcel.message : parcel).kind
 
