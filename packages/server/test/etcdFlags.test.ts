@@ -154,7 +154,7 @@ t.test('bounds that etcd has not, or has elsewhere', async t => {
     config: { maxRequestBytes: 16 * 1024 ** 2 },
     warnings: ['--max-request-bytes is lowered from 33554432 to the maximum of 16777216.'],
   })
-  t.equal(run(['--snapshot-count=0']).config.snapshotCount, 10_000, "0 is etcd's default")
+  t.equal(run(['--snapshot-count=0']).config.snapshotCount, 100_000, "0 is etcd 3.5's default")
   t.equal(run(['--watch-progress-notify-interval=0s']).config.watchProgressMs, 600_000)
   t.match(run(['--watch-progress-notify-interval=50ms']), {
     config: { watchProgressMs: 100 },

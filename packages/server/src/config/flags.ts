@@ -102,7 +102,7 @@ const MEMBER_FLAGS = {
   ),
   'snapshot-count': zeroIsDefault(
     capped(
-      10_000,
+      100_000,
       { least: 0, most: 10_000_000 },
       'entries',
       'Number of applied entries after which old log entries may be removed.',
