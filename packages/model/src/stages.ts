@@ -32,17 +32,23 @@ export type Stage = (typeof STAGES)[number]
 /** How long a request spent in each stage; zero where it began and ended a stage in one turn. */
 export type StageTimes = Record<Stage, Millis>
 
+/**
+ * A zero that V8 stores as a fraction. With a whole number, the objects change their shape when a field first gets a time, and
+ * optimised code may go on making the old shape, so that each one has to be converted.
+ */
+const NO_TIME = -0
+
 export const createStageTimes = (): StageTimes => ({
-  queue: 0,
-  leader: 0,
-  forward: 0,
-  replicate: 0,
-  disk: 0,
-  apply: 0,
-  confirm: 0,
-  catchUp: 0,
-  store: 0,
-  reply: 0,
+  queue: NO_TIME,
+  leader: NO_TIME,
+  forward: NO_TIME,
+  replicate: NO_TIME,
+  disk: NO_TIME,
+  apply: NO_TIME,
+  confirm: NO_TIME,
+  catchUp: NO_TIME,
+  store: NO_TIME,
+  reply: NO_TIME,
 })
 
 /** In the order of STAGES. Here and below every field is named: V8 takes several times as long for `times[stage]`. */
