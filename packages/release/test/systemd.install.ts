@@ -81,7 +81,8 @@ function startSystemd(t: Test): (script: string) => string {
   return inside => {
     const [pid] = readFileSync(`/proc/${outside.pid}/task/${outside.pid}/children`, 'utf8').split(' ')
     const room = ['--target', pid!, '--mount', '--pid', '--net', '--ipc', '--uts', '--cgroup']
-    return execFileSync('nsenter', [...room, 'sh', '-ec', inside], {
+    // tap gives every child a NODE_OPTIONS that names files of the checkout, which may be hidden in there.
+    return execFileSync('nsenter', [...room, 'sh', '-ec', `unset NODE_OPTIONS; ${inside}`], {
       encoding: 'utf8',
       timeout: 60_000,
       stdio: 'pipe',
