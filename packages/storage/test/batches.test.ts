@@ -29,7 +29,7 @@ t.test('a batch that only inherits _put still gets every row', async t => {
   for (const length of [0, 511, 512, 1025]) {
     const writes = Array.from({ length }, (_, at) => row('key', at % 3 === 0 ? null : 'value'))
     const batch = new OtherBatch()
-    await new Batches(() => batch).write(FIRST, writes, SYNC)
+    t.equal(await new Batches(() => batch).write(FIRST, writes, SYNC), true)
     const rows = writes.map(({ value }) => (value === null ? 'del' : 'put'))
     t.strictSame(batch.calls, ['put', ...rows, 'write'])
   }
