@@ -13,6 +13,7 @@ import { METHODS, type Method } from './method.js'
 import type { Route } from './servers/route.js'
 import { timeoutOf, type AuthOptions, type CallOptions, type Settings } from './options.js'
 import { newCall, PendingCalls, type PendingCall } from './pendingCalls.js'
+import { Convoy } from './pipe/convoy.js'
 import { Ways } from './pipe/way.js'
 import { send, type Attempt } from './send.js'
 
@@ -51,6 +52,7 @@ export class Transport {
   readonly #pending: PendingCalls
   /** Null: every call goes by itself. */
   readonly #ways: Ways | null
+  readonly #convoy = new Convoy()
 
   constructor(settings: Settings, endpoints: Endpoints, auth: AuthOptions | undefined) {
     this.settings = settings
@@ -183,7 +185,7 @@ export class Transport {
     for (;;) {
       let sent: Attempt<Response> | null = null
       try {
-        const endpoint = await this.#endpoints.acquire(attempts.leftMs(), route)
+        const endpoint = await this.#serverFor(attempts, route)
         const asked = this.#session.headers(others)
         const headers = asked instanceof Promise ? await asked : asked
         const way = this.#ways?.to(endpoint) ?? null
@@ -199,6 +201,20 @@ export class Transport {
         if (call.aborted !== null) throw failure
       }
     }
+  }
+
+  #serverFor(attempts: Attempts, route: Route | null): Target | Promise<Target> {
+    // A call that has failed has to choose for itself.
+    if (route === null || !route.mayJoin || route.target !== null)
+      return this.#endpoints.acquire(attempts.leftMs(), route)
+    const shared = this.#convoy.join()
+    if (shared !== null) {
+      route.goesTo(shared)
+      return shared
+    }
+    const chosen = this.#endpoints.acquire(attempts.leftMs(), route)
+    if (!(chosen instanceof Promise) && this.#ways?.to(chosen)?.isPiped === true) this.#convoy.begin(chosen)
+    return chosen
   }
 
   async #authenticate(name: string, password: string): Promise<string> {

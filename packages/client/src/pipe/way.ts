@@ -36,6 +36,11 @@ export class Way {
     this.#open = open
   }
 
+  /** Whether there is a stream that takes more calls. */
+  get isPiped(): boolean {
+    return this.#pipe?.hasRoom === true
+  }
+
   /** Null: the call goes by itself. */
   pipeFor(path: string, request: Uint8Array, headers: Headers): { pipe: Pipe; method: number } | null {
     const method = PIPED.get(path)

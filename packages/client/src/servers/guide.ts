@@ -2,7 +2,7 @@ import type { Init, pb } from '@kvorum/protocol'
 import type { CarriedOptions } from '../channel.js'
 import type { CallKind } from '../classify.js'
 import type { Endpoints } from '../endpoints.js'
-import type { Method } from '../method.js'
+import { METHODS, type Method } from '../method.js'
 import { CallSpan, type Tracer } from '../tracing.js'
 import type { Transport } from '../transport.js'
 import type { Ask } from './ask.js'
@@ -38,7 +38,7 @@ export class Guide {
   ): Promise<Response> {
     return this.#endpoints.isOne && this.#tracer === null
       ? this.#transport.unary(method, request, kind, options)
-      : this.#guided(method, request, kind, options, given ?? new Route(kind))
+      : this.#guided(method, request, kind, options, given ?? routeOf(method.path, request, kind))
   }
 
   async #guided<Request, Response>(
@@ -69,6 +69,13 @@ export class Guide {
     const key = leaders === null || kind === 'read' ? null : leaderKeyOf(path, request)
     return key === null ? null : among => leaders!.of(key, among)
   }
+}
+
+function routeOf(path: string, request: unknown, kind: CallKind): Route {
+  const route = new Route(kind)
+  route.mayJoin =
+    path === METHODS.range.path && ((request as Init<pb.RangeRequest>).range_end?.length ?? 0) === 0
+  return route
 }
 
 const termOf = (answer: unknown): number =>

@@ -12,6 +12,8 @@ export class Route {
   isUnfit: ((target: Target) => boolean) | null = null
   /** Learners answer it, too. */
   mayBeOld = false
+  /** It reads one key, which any server may answer: it can go where other calls are going. */
+  mayJoin = false
   /** Sent beside the request. */
   headers: Readonly<Record<string, string>> | null = null
   /** Whom the last attempt went to. */
