@@ -9,9 +9,14 @@ const PROGRAM = fileURLToPath(new URL('./program.js', import.meta.url))
 /** One library in a process of its own, so that what one has V8 compile does not slow another down. */
 export class ClientProcess {
   readonly #child: ChildProcess
+  readonly #ended: Promise<never>
 
   private constructor(child: ChildProcess) {
     this.#child = child
+    this.#ended = once(child, 'exit').then(() => {
+      throw new Error('a client has ended')
+    })
+    this.#ended.catch(() => undefined)
   }
 
   static async start(name: LibraryName, endpoints: readonly string[]): Promise<ClientProcess> {
@@ -26,11 +31,7 @@ export class ClientProcess {
   }
 
   async #said(): Promise<unknown> {
-    const ended = once(this.#child, 'exit').then(() => {
-      throw new Error('a client has ended')
-    })
-    const [message] = (await Promise.race([once(this.#child, 'message'), ended])) as [unknown]
-    ended.catch(() => undefined)
+    const [message] = (await Promise.race([once(this.#child, 'message'), this.#ended])) as [unknown]
     return message
   }
 
