@@ -1,4 +1,4 @@
-import type { Level, LogBase, Millis } from '@kvorum/model'
+import type { Level, LogBase, Millis, NodeId } from '@kvorum/model'
 import { hasReady, isQuietWrite, type Message, type Persist } from '@kvorum/raft'
 import { routeMessages, stepGroup } from './consensus/consensus.js'
 import { admissionRecorded, peerRecorded } from './members/identity.js'
@@ -7,7 +7,7 @@ import { isReachedDirectly } from './members/ways.js'
 import { collectReady } from './settle.js'
 import { nodeOfReplica } from './state/membership.js'
 import type { Group, NodeState, Turn } from './state/state.js'
-import type { PeerRecord, PersistOrder } from './state/types.js'
+import type { Parcel, PeerRecord, PersistOrder } from './state/types.js'
 import { essentialPart, roomRanOut } from './store/diskRoom.js'
 import { countAppended } from './store/logBytes.js'
 import { noteWrite } from './upkeep/slowness.js'
@@ -101,9 +101,16 @@ function acknowledge(turn: Turn, group: Group, messages: readonly Message[]): re
   return messages.filter(message => {
     const node = message.kind === 'appendReply' ? nodeOfReplica(group, message.to) : null
     if (node === null || !isReachedDirectly(turn.state, node)) return true
-    turn.out.sendWhenDurable.push({ to: node, parcels: [{ kind: 'raft', group: group.id, message }] })
+    sendWhenDurable(turn, node, { kind: 'raft', group: group.id, message })
     return false
   })
+}
+
+/** What all groups say to one peer leaves in one write to its socket. */
+function sendWhenDurable({ out }: Turn, to: NodeId, parcel: Parcel): void {
+  const sending = out.sendWhenDurable.find(other => other.to === to)
+  if (sending === undefined) out.sendWhenDurable.push({ to, parcels: [parcel] })
+  else sending.parcels.push(parcel)
 }
 
 /** Whether somebody waits to hear that the write is durable; if not, that may be told together with what comes next. */

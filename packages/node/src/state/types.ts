@@ -114,7 +114,7 @@ export interface Orders {
   send: Sending[]
   persist: PersistOrder | null
   /** Leaves as soon as `persist` is durable, before that is told. */
-  sendWhenDurable: Sending[]
+  sendWhenDurable: (Sending & { readonly parcels: Parcel[] })[]
   /** Is there room on the disk for what clients write? Answered by `diskRoom`. */
   askRoom: boolean
   fetch: FetchOrder[]
