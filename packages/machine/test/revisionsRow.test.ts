@@ -1,15 +1,16 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { applyRevisions } from '@kvorum/machine'
+import { summed } from '@kvorum/model'
 import { revisionsCrc, revisionsRow } from '#src/state/groupRows.js'
 import { createShard, flush, restart } from './shard.js'
 
-t.test('the digest gets the checksum of the whole row, however that is cut into pieces', async t => {
+t.test('the digest gets the checksum of the whole row without reading it', async t => {
   const { machine } = createShard()
   const length = fc.oneof(fc.nat(500), fc.integer({ min: 32_760, max: 32_770 }), fc.nat(100_000))
-  const property = fc.property(fc.array(length, { maxLength: 12 }), lengths => {
-    const pieces = lengths.map((bytes, at) => Buffer.alloc(bytes, `piece ${at}`))
-    return revisionsCrc(machine, pieces) === Buffer.from(revisionsRow(machine, pieces).value!).readUInt32BE(0)
+  const property = fc.property(length, bytes => {
+    const body = summed(machine.checksum, Buffer.alloc(bytes, 'some text'))
+    return revisionsCrc(machine, body) === Buffer.from(revisionsRow(machine, body).value!).readUInt32BE(0)
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
 })
@@ -22,5 +23,5 @@ t.test('a hundred entries write the row once, as the last one left it', async t 
   flush(shard)
   restart(shard)
   t.equal(shard.machine.applied, 100)
-  t.strictSame(Buffer.concat(shard.machine.revisions), Buffer.alloc(10_000, 100))
+  t.strictSame(shard.machine.revisions.bytes(), Buffer.alloc(10_000, 100))
 })

@@ -58,7 +58,7 @@ export class ByteWriter {
     this.#room(8)
     let rest = value
     while (rest >= 0x80) {
-      this.#buffer[this.#length++] = (rest % 0x80) | 0x80
+      this.#buffer[this.#length++] = (rest & 0x7f) | 0x80
       rest = Math.floor(rest / 0x80)
     }
     this.#buffer[this.#length++] = rest

@@ -328,9 +328,17 @@ const withStamp = ({ authRevision, session, writable }: CommandHeader, stamp: Re
 
 /** A prepare as its leader proposes it: the transaction's revision will be above `after`. */
 export function prepareAbove(bytes: Uint8Array, after: Revision): Uint8Array {
-  const command = decodeShardCommand(bytes)
-  if (command.kind !== 'prepare') return bytes
-  return encodeShardCommand({ ...command, after }, commandHeader(bytes))
+  const input = new ByteReader(bytes)
+  const { kind, header } = readStart(input)
+  if (kind !== KINDS.prepare) return bytes
+  // What the coordinator wrote in its place.
+  input.varint()
+  const out = new ByteWriter().u8(COMMAND_FORMAT).u8(kind)
+  writeHeader(out, header)
+  return out
+    .varint(after)
+    .raw(bytes.subarray(bytes.length - input.remaining))
+    .finish()
 }
 
 /** The same command behind another header. */

@@ -1,14 +1,20 @@
+import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
-import { groupId, incarnation, MalformedError, pointRange, toHex, utf8 } from '@kvorum/model'
+import { EMPTY, groupId, incarnation, MalformedError, pointRange, summed, toHex, utf8 } from '@kvorum/model'
 import {
   decodeRevisions,
   DENSE,
   encodeRevisions,
   NO_TRANSACTIONS,
   PLAIN_REVISIONS,
+  summedRevisions,
   type ShardRevisions,
 } from '@kvorum/placement'
+import { toPrepared } from '#src/revisions/prepared.js'
+
+/** The first byte of an operation without leases or a session. */
+const PLAIN_WORK = 1
 
 const position = fc.oneof(fc.constantFrom(0, 127, 128, 2 ** 32), fc.maxSafeNat())
 const coordinator = fc.bigInt(0n, 2n ** 64n - 1n).map(incarnation)
@@ -26,16 +32,18 @@ const revisions: fc.Arbitrary<ShardRevisions> = fc.record({
   ),
   transactions: fc.record({
     prepared: fc.array(
-      fc.record({
-        id,
-        age: fc.record({ since: position, coordinator, sequence: position }),
-        primary: group,
-        participants: groups,
-        locks: fc.array(range, { maxLength: 3 }),
-        work: fc.uint8Array({ maxLength: 4 }),
-        after: position,
-        heirs: groups,
-      }),
+      fc
+        .record({
+          id,
+          age: fc.record({ since: position, coordinator, sequence: position }),
+          primary: group,
+          participants: groups,
+          locks: fc.array(range, { maxLength: 3 }),
+          work: fc.uint8Array({ maxLength: 4 }).map(rest => Uint8Array.of(PLAIN_WORK, ...rest)),
+          after: position,
+          heirs: groups,
+        })
+        .map(one => toPrepared(one, one.after, one.heirs)),
       { maxLength: 3 },
     ),
     records: fc.array(
@@ -82,20 +90,30 @@ t.test('what a shard remembers of revisions comes back as it was', async t => {
   t.equal(decodeRevisions(new Uint8Array(0)), PLAIN_REVISIONS)
 })
 
+t.test('a row that follows from the one before has the same bytes, and their checksum', async t => {
+  const property = fc.property(fc.array(revisions, { maxLength: 4 }), states => {
+    let row = summed(crc32, EMPTY)
+    return states.every(state => {
+      row = summedRevisions(state, row, crc32)
+      const bytes = encodeRevisions(state)
+      return toHex(row.bytes()) === toHex(bytes) && row.length === bytes.length && row.crc === crc32(bytes)
+    })
+  })
+  t.equal(fc.check(property, { seed: 1, numRuns: 200 }).counterexample, null)
+})
+
 t.test('bytes of format 1', async t => {
-  const prepared = {
+  const prepare = {
     id: { coordinator: incarnation(1n), sequence: 5 },
     age: { since: 300, coordinator: incarnation(2n), sequence: 4 },
     primary: groupId(7),
     participants: [groupId(7), groupId(9)],
     work: utf8('w'),
     locks: [pointRange(utf8('k'))],
-    after: 9,
-    heirs: [groupId(8)],
   }
   const one: ShardRevisions = {
     mode: { kind: 'oracle', denseUpTo: 300 },
-    transactions: { ...NO_TRANSACTIONS, prepared: [prepared] },
+    transactions: { ...NO_TRANSACTIONS, prepared: [toPrepared(prepare, 9, [groupId(8)])] },
   }
   t.equal(
     toHex(encodeRevisions(one)),

@@ -24,6 +24,8 @@ import {
   type ShardCommand,
   type Term,
   unreachable,
+  summed,
+  type SummedBytes,
 } from '@kvorum/model'
 import { checkAttached } from '../leases/checkAttached.js'
 import { endLease, isHome } from '../leases/leaseEnd.js'
@@ -51,7 +53,7 @@ import {
   revisionsRow,
 } from '../state/groupRows.js'
 import { keepAnswer } from '../state/keepAnswer.js'
-import { type Machine, type Pieces, piecesOf } from '../state/machine.js'
+import type { Machine } from '../state/machine.js'
 import { openSession } from '../state/openSession.js'
 import { guardRefusal, isOwn } from '../state/quota.js'
 import { claim, type Claim } from '../state/sessions.js'
@@ -212,7 +214,7 @@ export function applyRevisions(
 ): void {
   assertNext(machine, at.index)
   const entry = openEntry(machine, overlay)
-  writeRevisions(entry, piecesOf(revisions))
+  writeRevisions(entry, summed(machine.checksum, revisions))
   finish(entry, at, { reply: { kind: 'done' } })
 }
 
@@ -220,7 +222,7 @@ export function applyRevisions(
  * In the same layer as whatever else the entry writes, and part of the digest. The row is written late: it holds all transactions
  * of the shard, and each of their entries changes it.
  */
-export function writeRevisions(entry: EntryWrites, revisions: Pieces): void {
+export function writeRevisions(entry: EntryWrites, revisions: SummedBytes): void {
   const { machine, overlay } = entry
   overlayDropLate(overlay, machine.revisions)
   machine.revisions = revisions
@@ -230,7 +232,7 @@ export function writeRevisions(entry: EntryWrites, revisions: Pieces): void {
 
 /** What a group begins with, before its first entry. */
 export function foundRevisions(machine: Machine, overlay: Overlay, revisions: Uint8Array): void {
-  machine.revisions = piecesOf(revisions)
+  machine.revisions = summed(machine.checksum, revisions)
   overlayPut(overlay, revisionsRow(machine, machine.revisions))
 }
 

@@ -11,13 +11,14 @@ import {
   refuse,
   type StoreWrite,
   type Term,
+  summed,
 } from '@kvorum/model'
 import { attachElsewhere } from '../leases/leaseEnd.js'
 import type { Overlay } from '../rows/overlay.js'
 import { historyStart } from '../rows/rowKeys.js'
 import { addToSum, openEntry, write } from '../state/entryWrites.js'
 import { authFenceRow, configRow, guardRow, metaRow, purgeRow, revisionsRow } from '../state/groupRows.js'
-import { createMachine, type Machine, piecesOf } from '../state/machine.js'
+import { createMachine, type Machine } from '../state/machine.js'
 import { replyRow, sessionRow } from '../state/sessionRows.js'
 import { lentSessions } from '../state/sessions.js'
 import { type Applied, type CommittedEntry, finish, writeRevisions } from './apply.js'
@@ -84,7 +85,8 @@ export function applySplit(
   const row = purgeRow(machine, left)
   write(entry, row.key, row.value)
   addToSum(entry, split.right)
-  if (owner.left.length + machine.revisions.length > 0) writeRevisions(entry, piecesOf(owner.left))
+  if (owner.left.length + machine.revisions.length > 0)
+    writeRevisions(entry, summed(machine.checksum, owner.left))
   const half = Math.floor(machine.logicalBytes / 2)
   const keys = Math.floor(machine.keys / 2)
   const learn = attachElsewhere(entry, machine.leases.keys(), [right.range])
@@ -139,7 +141,7 @@ function rightHalf(machine: Machine, { at, right, epoch }: SplitAt, owner: Split
     digest: machine.digest,
     config: machine.config,
     configIndex: SPLIT_BASE.index,
-    revisions: piecesOf(owner.right),
+    revisions: summed(machine.checksum, owner.right),
     purge: leftPurge(machine),
     sessions: lentSessions(machine.sessions),
   }

@@ -12,6 +12,7 @@ import {
   type Revision,
   type SessionTag,
   type ShardCommand,
+  type SummedBytes,
   type TransactionWork,
 } from '@kvorum/model'
 import { checkAttached } from '../leases/checkAttached.js'
@@ -22,7 +23,7 @@ import type { Step } from '../rows/step.js'
 import type { Prefetched, View } from '../rows/view.js'
 import { addToSum, becomeLong, type EntryWrites, isFull, openEntry } from '../state/entryWrites.js'
 import { keepAnswer } from '../state/keepAnswer.js'
-import type { Machine, Pieces } from '../state/machine.js'
+import type { Machine } from '../state/machine.js'
 import { openSession } from '../state/openSession.js'
 import { guardRefusal } from '../state/quota.js'
 import { judgeOp } from '../transactions/transactionJudgement.js'
@@ -56,7 +57,7 @@ export type TransactionTask =
 /** `remembered`: the owner's row after the entry; null: as it was. `commit` is called when the entry is not refused. */
 export interface TransactionEntry {
   readonly task: TransactionTask
-  readonly remembered: Pieces | null
+  readonly remembered: SummedBytes | null
   /** The entry decides a write of a session, whose home this is: its answer. */
   readonly keep?: { readonly tag: SessionTag; readonly reply: KeptReply }
   readonly commit: () => void

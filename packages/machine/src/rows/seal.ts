@@ -1,6 +1,5 @@
-import { type Checksum, checksumOf, MalformedError, getU32, putU32 } from '@kvorum/model'
+import { type Checksum, checksumOf, joinSums, type Sum, MalformedError, getU32, putU32 } from '@kvorum/model'
 import { CorruptRecordError } from './corrupt.js'
-import { checksumOfPieces } from './piecesChecksum.js'
 
 /**
  * Every row value starts with a CRC-32 over the row's key and everything behind the CRC, then a format. The key
@@ -59,11 +58,13 @@ export function sealedRow(
   return { crc: sealRow(checksum, rowKey, row), value: row }
 }
 
-const FORMAT_BYTE = Uint8Array.of(ROW_FORMAT)
+const FORMAT_BYTE = Buffer.of(ROW_FORMAT)
 
-/** The CRC that `sealedRow` would give a body of these pieces. */
-export const crcOfPieces = (checksum: Checksum, rowKey: Uint8Array, pieces: readonly Uint8Array[]): number =>
-  checksumOfPieces(checksum, [rowKey, FORMAT_BYTE, ...pieces])
+/** The CRC that `sealedRow` would give a body with this sum. */
+export function crcOfSummed(checksum: Checksum, rowKey: Uint8Array, body: Sum): number {
+  const crc = checksumOf(checksum, FORMAT_BYTE, 0, 1, checksumOf(checksum, rowKey, 0, rowKey.length, 0))
+  return joinSums({ length: rowKey.length + 1, crc }, body).crc
+}
 
 export function openRow(checksum: Checksum, rowKey: Uint8Array, row: Uint8Array): Uint8Array {
   checkSeal(checksum, rowKey, row)

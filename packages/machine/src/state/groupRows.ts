@@ -10,12 +10,14 @@ import {
   readRange,
   type Revision,
   type StoreWrite,
+  summed,
+  type SummedBytes,
   writeGuard,
   writeRange,
 } from '@kvorum/model'
 import { groupKey, leaseKey } from '../rows/rowKeys.js'
-import { crcOfPieces, openRow, sealedRow } from '../rows/seal.js'
-import { type Lease, type Machine, type Pieces, piecesOf, type Purge } from './machine.js'
+import { crcOfSummed, openRow, sealedRow } from '../rows/seal.js'
+import type { Lease, Machine, Purge } from './machine.js'
 
 /** The rows of a group besides keys and values. Each is one small record; `config` is opaque here. */
 
@@ -61,17 +63,17 @@ export function readConfig(machine: Machine, row: Uint8Array): { config: Uint8Ar
   return { config: body.subarray(body.length - input.remaining), index }
 }
 
-export function revisionsRow(machine: Machine, revisions: Pieces): StoreWrite {
+export function revisionsRow(machine: Machine, revisions: SummedBytes): StoreWrite {
   const key = groupKey(machine.group, 'revisions')
-  return { key, value: sealedRow(machine.checksum, key, Buffer.concat(revisions)).value }
+  return { key, value: sealedRow(machine.checksum, key, revisions.bytes()).value }
 }
 
 /** Of that row, without making it. */
-export const revisionsCrc = (machine: Machine, revisions: Pieces): number =>
-  crcOfPieces(machine.checksum, groupKey(machine.group, 'revisions'), revisions)
+export const revisionsCrc = (machine: Machine, revisions: SummedBytes): number =>
+  crcOfSummed(machine.checksum, groupKey(machine.group, 'revisions'), revisions)
 
-export const readRevisions = (machine: Machine, row: Uint8Array): Pieces =>
-  piecesOf(Buffer.from(openRow(machine.checksum, groupKey(machine.group, 'revisions'), row)))
+export const readRevisions = (machine: Machine, row: Uint8Array): SummedBytes =>
+  summed(machine.checksum, Buffer.from(openRow(machine.checksum, groupKey(machine.group, 'revisions'), row)))
 
 /** Durable with the first writes of a long command: after a crash they are known to be half of it. */
 export function applyingRow(machine: Machine, revision: Revision): StoreWrite {

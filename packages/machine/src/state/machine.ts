@@ -14,6 +14,8 @@ import {
   NO_GUARD,
   type Revision,
   type Term,
+  summed,
+  type SummedBytes,
 } from '@kvorum/model'
 import { createOperationCounts, type OperationCounts } from './operationCounts.js'
 import { createSessions, type Sessions } from './sessions.js'
@@ -79,8 +81,8 @@ export interface Machine {
   /** The group's configuration, encoded by the owner, and the index of the entry it came with. */
   config: Uint8Array
   configIndex: Index
-  /** Where revisions come from, and transactions over several shards, encoded by the owner; no pieces: nothing special. */
-  revisions: Pieces
+  /** Where revisions come from, and transactions over several shards, encoded by the owner; no bytes: nothing special. */
+  revisions: SummedBytes
   purge: Purge
   /** A snapshot was being installed: what the store has of this shard is not a state. */
   installing: boolean
@@ -131,14 +133,9 @@ export const createMachine = (options: MachineOptions): Machine => ({
   digest: 0,
   config: EMPTY,
   configIndex: 0,
-  revisions: [],
+  revisions: summed(options.checksum, EMPTY),
   purge: { target: 0, cursor: EMPTY, counted: EMPTY, freed: 0 },
   installing: false,
   quarantined: null,
   counts: options.counts ?? createOperationCounts(),
 })
-
-/** Bytes in pieces that follow one another. Where most of them stay the same from entry to entry, nobody has to copy them. */
-export type Pieces = readonly Uint8Array[]
-
-export const piecesOf = (bytes: Uint8Array): Pieces => (bytes.length === 0 ? [] : [bytes])

@@ -1,7 +1,6 @@
 import {
   assert,
   isLendable,
-  leaseLocksOf,
   leasesOf,
   rangesOf,
   refuse,
@@ -204,10 +203,9 @@ function mayNotSplit(machine: GroupMachine): string | null {
 /** The right half would have it as well, and nobody would tell it of the end. */
 function endsLentSession({ revisions, shard }: GroupMachine): boolean {
   const { prepared } = revisions.transactions
-  return prepared.some(({ work }) => {
-    const { leases, ends } = leaseLocksOf(work)
-    return ends && leases.some(lease => isLent(shard, lease))
-  })
+  return prepared.some(
+    ({ leaseLocks: { leases, ends } }) => ends && leases.some(lease => isLent(shard, lease)),
+  )
 }
 
 function isLent(shard: Machine | null, lease: LeaseId): boolean {

@@ -67,7 +67,7 @@ function addRight(turn: Turn, left: Group, machine: Machine): Group {
   const recovered = isNew ? { ...known, hardState: { ...known.hardState, term: SPLIT_BASE.term } } : known
   const right = emptyGroup(id, left.replica, machine.range, recovered, state.options)
   right.machine.shard = machine
-  right.machine.revisions = decodeRevisions(Buffer.concat(machine.revisions))
+  right.machine.revisions = decodeRevisions(machine.revisions.bytes())
   right.machine.applied = machine.applied
   right.machine.appliedTerm = machine.appliedTerm
   right.machine.config = { index: machine.configIndex, value: left.machine.config!.value }

@@ -138,7 +138,7 @@ function* loadShard(
   if (loaded === null && first !== null) foundConfig(machine.shard, state.overlay, encodeConfig(first))
   if (loaded === null && bootstrap.oracle === true)
     foundRevisions(machine.shard, state.overlay, encodeRevisions(ORACLE_REVISIONS))
-  machine.revisions = decodeRevisions(Buffer.concat(machine.shard.revisions))
+  machine.revisions = decodeRevisions(machine.shard.revisions.bytes())
   machine.installing = machine.shard.installing
   const isDense = machine.revisions.mode.kind === 'dense'
   // What a snapshot brought is what the group has.

@@ -13,7 +13,6 @@ import {
   rangesOverlap,
   readPrepare,
   refuse,
-  sessionWriteOf,
   type Entry,
   type ErrorCode,
   type KeptReply,
@@ -46,10 +45,10 @@ import {
   applyDecision,
   applyOutcome,
   applyPrepare,
-  revisionsPieces,
   forgetRecord,
   hasEnded,
   isPrepared,
+  summedRevisions,
   type Ended,
   type Prepared,
   type ShardRevisions,
@@ -122,10 +121,12 @@ function remembering(
 ): TransactionEntry {
   if (transactions === machine.revisions.transactions)
     return { task, remembered: null, commit: () => undefined }
+  const { shard } = machine
+  assert(shard !== null, () => 'a transaction is applied without a state machine')
   const revisions: ShardRevisions = { ...machine.revisions, transactions }
   return {
     task,
-    remembered: revisionsPieces(revisions),
+    remembered: summedRevisions(revisions, shard.revisions, shard.checksum),
     commit: () => {
       machine.revisions = revisions
     },
@@ -159,7 +160,8 @@ function prepareEntry(
   const { state, vote } = applyPrepare(known, ownPrepare(own), after, shard.range)
   if (vote.kind === 'wait') return { wait: vote.behind }
   if (vote.kind !== 'prepared') return remembering(machine, known, note({ kind: 'voted', vote }))
-  if (state !== known && isFull(state)) return refusing('tooManyRequests')
+  if (state !== known && isFull(state, shard.revisions.length + own.work.length))
+    return refusing('tooManyRequests')
   return remembering(machine, state, {
     kind: 'prepare',
     work,
@@ -220,7 +222,7 @@ const isHere = (known: Transactions, id: TransactionId): boolean =>
 
 /** Writes of the session that are prepared: each will have an answer to be kept. */
 const waiting = ({ prepared }: Transactions, { session }: SessionTag): number =>
-  prepared.filter(({ work }) => sessionWriteOf(work)?.tag.session === session).length
+  prepared.filter(({ tag }) => tag?.session === session).length
 
 const unkept = (revision: Revision, error: KvError): KeptReply => ({
   revision,
@@ -244,9 +246,12 @@ function asHeldHere(
 const ownPrepare = (prepare: TransactionPrepare): TransactionPrepare =>
   readPrepare(new ByteReader(writePrepare(new ByteWriter(), prepare).finish()))
 
-const isFull = ({ prepared }: Transactions): boolean =>
-  prepared.length > LIMITS.preparedMax ||
-  prepared.reduce((sum, { work }) => sum + work.length, 0) > LIMITS.preparedBytesMax
+/** `bytesMost`: all their work is no longer than that. */
+function isFull({ prepared }: Transactions, bytesMost: number): boolean {
+  if (prepared.length > LIMITS.preparedMax) return true
+  if (bytesMost <= LIMITS.preparedBytesMax) return false
+  return prepared.reduce((sum, { work }) => sum + work.length, 0) > LIMITS.preparedBytesMax
+}
 
 function acknowledge(state: Transactions, { coordinator }: TransactionId, below: number): Transactions {
   const known = state.ended.find(other => other.coordinator === coordinator)
@@ -259,7 +264,7 @@ function endEntry(machine: GroupMachine, ended: Ended, id: TransactionId): Trans
   if (released === null || outcome === null || outcome.kind === 'abort')
     return plain(remembering(machine, state, note(reply)))
   const entry = remembering(machine, state, carryOut(released, outcome, reply, id))
-  const { leases, ends } = leaseLocksOf(released.work)
+  const { leases, ends } = released.leaseLocks
   return { entry, endsLease: ends ? (leases[0] ?? null) : null }
 }
 
@@ -270,12 +275,12 @@ function decisionEntry(
   { id, answer }: Extract<TransactionCommand, { kind: 'decide' }>,
 ): TransactionNews {
   const news = endEntry(machine, ended, id)
-  const session = ended.released === null ? null : sessionWriteOf(ended.released.work)
-  if (session === null) return news
+  const tag = ended.released?.tag ?? null
+  if (tag === null) return news
   const { outcome } = ended
   assert(outcome?.kind !== 'commit' || answer !== undefined, () => 'a write of a session without its answer')
   if (answer === undefined) return news
-  return { ...news, entry: { ...news.entry, keep: { tag: session.tag, reply: answer } } }
+  return { ...news, entry: { ...news.entry, keep: { tag, reply: answer } } }
 }
 
 function carryOut(

@@ -1,4 +1,4 @@
-import { decodeShardCommand, prepareAbove } from '@kvorum/model'
+import { decodeShardCommand, isPrepare, prepareAbove } from '@kvorum/model'
 import { commitProposed, prepareAfter } from '@kvorum/placement'
 import type { Group } from '../state/state.js'
 import { endProposed } from './lockOrder.js'
@@ -10,17 +10,10 @@ import { endProposed } from './lockOrder.js'
 export function prepareForLog(group: Group, command: Uint8Array): Uint8Array {
   const { revisions } = group
   if (revisions === null) return command
+  if (isPrepare(command)) return prepareAbove(command, prepareAfter(revisions))
   const decoded = decodeShardCommand(command)
-  switch (decoded.kind) {
-    case 'prepare':
-      return prepareAbove(command, prepareAfter(revisions))
-    case 'decide':
-    case 'end':
-      endProposed(group, decoded.id)
-      if (decoded.outcome.kind === 'commit')
-        group.revisions = commitProposed(revisions, decoded.outcome.revision)
-      return command
-    default:
-      return command
-  }
+  if (decoded.kind !== 'decide' && decoded.kind !== 'end') return command
+  endProposed(group, decoded.id)
+  if (decoded.outcome.kind === 'commit') group.revisions = commitProposed(revisions, decoded.outcome.revision)
+  return command
 }

@@ -5,12 +5,13 @@ export * from './leader.js'
 export * from './merge.js'
 export * from './mergedWatch.js'
 export * from './oracle.js'
+export type { Prepared } from './prepared.js'
 export type { Proof } from './proof.js'
 export * from './resolving.js'
 export {
   decodeRevisions,
   encodeRevisions,
-  revisionsPieces,
+  summedRevisions,
   FIRST_REVISION,
   ORACLE_REVISIONS,
   PLAIN_REVISIONS,

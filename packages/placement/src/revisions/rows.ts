@@ -1,21 +1,34 @@
 import {
   ByteReader,
   ByteWriter,
+  checksumOf,
+  EMPTY,
   incarnation,
+  joinSums,
   MalformedError,
   readGroups,
   readId,
   readMany,
   readOutcome,
   readPrepare,
+  summed,
   writeGroups,
   writeId,
   writeOutcome,
   writePrepare,
+  type Checksum,
+  type Sum,
+  type SummedBytes,
 } from '@kvorum/model'
 import { DENSE, type RevisionMode } from './denseSwitch.js'
-import { addList } from './listPieces.js'
-import { NO_TRANSACTIONS, type Transactions } from './transactions.js'
+import { toPrepared, type Prepared } from './prepared.js'
+import { changeList, EMPTY_LIST, type SummedList, type WriteItem } from './summedList.js'
+import {
+  NO_TRANSACTIONS,
+  type DecisionRecord,
+  type EndedOfCoordinator,
+  type Transactions,
+} from './transactions.js'
 
 /** What a shard's replicas remember of revisions: one row of the state store. */
 export interface ShardRevisions {
@@ -40,28 +53,94 @@ const FORMAT = 1
 const FROZEN_FORMAT = 2
 
 /** Plain revisions are no bytes, so that a shard in dense mode looks the same as before there were others. */
-export const encodeRevisions = (revisions: ShardRevisions): Uint8Array =>
-  Buffer.concat(revisionsPieces(revisions))
+export function encodeRevisions(revisions: ShardRevisions): Uint8Array {
+  if (isPlain(revisions)) return EMPTY
+  const { prepared, records, ended } = revisions.transactions
+  const out = writeHead(new ByteWriter(), revisions)
+  writeList(out, prepared, writePrepared)
+  writeList(out, records, writeRecord)
+  writeList(out, ended, writeEnded)
+  return out.finish()
+}
 
-/** The same bytes, not joined. Every entry of a transaction changes the row, and most of its pieces stay the same. */
-export function revisionsPieces(revisions: ShardRevisions): Uint8Array[] {
-  const { mode, transactions } = revisions
-  const { prepared, records, ended } = transactions
-  if (mode.kind === 'dense' && prepared.length + records.length + ended.length === 0) return []
-  const out = new ByteWriter(16).u8(transactions.frozen === true ? FROZEN_FORMAT : FORMAT)
-  out.bool(mode.kind === 'oracle')
-  if (mode.kind === 'oracle') out.varint(mode.denseUpTo)
-  const pieces = [out.finish()]
-  addList(pieces, prepared, (to, one) => writeGroups(writePrepare(to, one).varint(one.after), one.heirs))
-  addList(pieces, records, (to, { id, outcome, participants, heirs }) => {
-    writeOutcome(writeId(to, id), outcome)
-    writeGroups(writeGroups(to, participants), heirs)
-  })
-  addList(pieces, ended, (to, { coordinator, below, ended: sequences }) => {
-    to.u64(coordinator).varint(below).varint(sequences.length)
-    for (const { sequence, heirs } of sequences) writeGroups(to.varint(sequence), heirs)
-  })
-  return pieces
+/**
+ * The same bytes, not joined yet. Every entry of a transaction changes the row and needs its checksum, and most of the row is as it
+ * was `before`.
+ */
+export function summedRevisions(
+  revisions: ShardRevisions,
+  before: SummedBytes,
+  checksum: Checksum,
+): SummedBytes {
+  if (isPlain(revisions)) return summed(checksum, EMPTY)
+  const { prepared, records, ended } = revisions.transactions
+  const old = before instanceof SummedRow ? before.lists : NO_LISTS
+  return new SummedRow(checksum, writeHead(new ByteWriter(), revisions).finish(), [
+    changeList(old[0], prepared, writePrepared, checksum),
+    changeList(old[1], records, writeRecord, checksum),
+    changeList(old[2], ended, writeEnded, checksum),
+  ])
+}
+
+type Lists = readonly [SummedList<Prepared>, SummedList<DecisionRecord>, SummedList<EndedOfCoordinator>]
+
+const NO_LISTS: Lists = [EMPTY_LIST, EMPTY_LIST, EMPTY_LIST]
+
+class SummedRow implements SummedBytes {
+  readonly length: number
+  readonly crc: number
+  readonly lists: Lists
+  readonly #head: Uint8Array
+
+  constructor(checksum: Checksum, head: Uint8Array, lists: Lists) {
+    let sum: Sum = { length: head.length, crc: checksumOf(checksum, head, 0, head.length, 0) }
+    for (const list of lists) {
+      const count = countOf(list.items)
+      const crc = checksumOf(checksum, count, 0, count.length, sum.crc)
+      sum = joinSums({ length: sum.length + count.length, crc }, list.sum)
+    }
+    this.length = sum.length
+    this.crc = sum.crc
+    this.lists = lists
+    this.#head = head
+  }
+
+  bytes(): Uint8Array {
+    const lists = this.lists.flatMap(({ parts }) => [countOf(parts), ...parts.map(part => part.bytes())])
+    return Buffer.concat([this.#head, ...lists])
+  }
+}
+
+const SMALL_COUNTS = Array.from({ length: 128 }, (_, count) => Buffer.of(count))
+
+const countOf = ({ length }: readonly unknown[]): Uint8Array =>
+  SMALL_COUNTS[length] ?? new ByteWriter().varint(length).finish()
+
+const isPlain = ({ mode, transactions: { prepared, records, ended } }: ShardRevisions): boolean =>
+  mode.kind === 'dense' && prepared.length + records.length + ended.length === 0
+
+function writeHead(out: ByteWriter, { mode, transactions }: ShardRevisions): ByteWriter {
+  out.u8(transactions.frozen === true ? FROZEN_FORMAT : FORMAT).bool(mode.kind === 'oracle')
+  return mode.kind === 'oracle' ? out.varint(mode.denseUpTo) : out
+}
+
+function writeList<Item>(out: ByteWriter, items: readonly Item[], write: WriteItem<Item>): void {
+  out.varint(items.length)
+  for (const item of items) write(out, item)
+}
+
+function writePrepared(out: ByteWriter, prepared: Prepared): void {
+  writeGroups(writePrepare(out, prepared).varint(prepared.after), prepared.heirs)
+}
+
+function writeRecord(out: ByteWriter, { id, outcome, participants, heirs }: DecisionRecord): void {
+  writeOutcome(writeId(out, id), outcome)
+  writeGroups(writeGroups(out, participants), heirs)
+}
+
+function writeEnded(out: ByteWriter, { coordinator, below, ended }: EndedOfCoordinator): void {
+  out.u64(coordinator).varint(below).varint(ended.length)
+  for (const { sequence, heirs } of ended) writeGroups(out.varint(sequence), heirs)
 }
 
 export function decodeRevisions(bytes: Uint8Array): ShardRevisions {
@@ -78,11 +157,7 @@ export function decodeRevisions(bytes: Uint8Array): ShardRevisions {
 }
 
 const readTransactions = (input: ByteReader): Transactions => ({
-  prepared: readMany(input, () => ({
-    ...readPrepare(input),
-    after: input.varint(),
-    heirs: readGroups(input),
-  })),
+  prepared: readMany(input, () => toPrepared(readPrepare(input), input.varint(), readGroups(input))),
   records: readMany(input, () => ({
     id: readId(input),
     outcome: readOutcome(input),

@@ -1,4 +1,5 @@
 import { intersectRanges, isEmptyRange, type GroupId, type KeyRange } from '@kvorum/model'
+import { toPrepared } from './prepared.js'
 import type { Transactions } from './transactions.js'
 
 /**
@@ -16,12 +17,11 @@ export function splitTransactions(
   const cut = (locks: readonly KeyRange[], half: KeyRange): readonly KeyRange[] =>
     locks.map(lock => intersectRanges(lock, half)).filter(lock => !isEmptyRange(lock))
   const inherited = state.prepared
-    .map(prepared => ({ ...prepared, locks: cut(prepared.locks, right), heirs: [] }))
+    .map(prepared => toPrepared({ ...prepared, locks: cut(prepared.locks, right) }, prepared.after, []))
     .filter(({ locks }) => locks.length > 0)
-  const prepared = state.prepared.map(held => ({
-    ...held,
-    locks: cut(held.locks, left),
-    heirs: cut(held.locks, right).length > 0 ? [...held.heirs, heir] : held.heirs,
-  }))
+  const prepared = state.prepared.map(held => {
+    const heirs = cut(held.locks, right).length > 0 ? [...held.heirs, heir] : held.heirs
+    return toPrepared({ ...held, locks: cut(held.locks, left) }, held.after, heirs)
+  })
   return { left: { ...state, prepared }, right: { prepared: inherited, records: [], ended: state.ended } }
 }

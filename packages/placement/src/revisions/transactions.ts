@@ -1,9 +1,7 @@
 import {
   assert,
-  leaseLocksOf,
   rangeCovers,
   rangesOverlap,
-  sessionWriteOf,
   type GroupId,
   type Incarnation,
   type KeyRange,
@@ -16,6 +14,7 @@ import {
   type TransactionOutcome,
   type TransactionPrepare,
 } from '@kvorum/model'
+import { keyBitsOf, toPrepared, type Prepared } from './prepared.js'
 
 /**
  * What a shard's replicas remember of transactions over several shards. All of it changes at apply only.
@@ -30,13 +29,6 @@ export interface Transactions {
   readonly ended: readonly EndedOfCoordinator[]
   /** All keys are locked for good: the shard is being merged into the one before it. See merge.ts. */
   readonly frozen?: true
-}
-
-export interface Prepared extends TransactionPrepare {
-  /** The floor of the leader that proposed the prepare: the transaction's revision will be above it. */
-  readonly after: Revision
-  /** Groups that were split off since, and inherited their part of the locks. */
-  readonly heirs: readonly GroupId[]
 }
 
 export interface DecisionRecord {
@@ -80,12 +72,18 @@ export function hasEnded(state: Transactions, id: TransactionId): boolean {
 }
 
 /** Locks that overlap `ranges`; a write that meets one at apply is not applied, and its revision is never used. */
-export const locksOn = (state: Transactions, ranges: readonly KeyRange[]): readonly Prepared[] =>
-  state.prepared.filter(({ locks }) => overlapAny(locks, ranges))
+export function locksOn(state: Transactions, ranges: readonly KeyRange[]): readonly Prepared[] {
+  if (state.prepared.length === 0) return state.prepared
+  const bits = keyBitsOf(ranges)
+  return state.prepared.filter(other => holdsAny(other, ranges, bits))
+}
+
+const holdsAny = (prepared: Prepared, ranges: readonly KeyRange[], bits: number): boolean =>
+  (prepared.keyBits & bits) !== 0 && overlapAny(prepared.locks, ranges)
 
 /** Transactions that attach keys to the lease, or end it, and are not over. */
 export const locksOnLease = (state: Transactions, lease: LeaseId): readonly Prepared[] =>
-  state.prepared.filter(({ work }) => leaseLocksOf(work).leases.includes(lease))
+  state.prepared.filter(({ leaseLocks }) => leaseLocks.leases.includes(lease))
 
 /** The lease may be over already: nothing is attached to it any more, and nobody keeps it alive. */
 export const isLeaseEnding = (state: Transactions, lease: LeaseId): boolean =>
@@ -93,7 +91,7 @@ export const isLeaseEnding = (state: Transactions, lease: LeaseId): boolean =>
 
 /** Transactions that end it, and are not over. */
 export const endsOfLease = (state: Transactions, lease: LeaseId): readonly Prepared[] =>
-  locksOnLease(state, lease).filter(({ work }) => leaseLocksOf(work).ends)
+  state.prepared.filter(({ leaseLocks }) => leaseLocks.ends && leaseLocks.leases.includes(lease))
 
 /**
  * Whoever attaches keys to a lease excludes whoever ends it, in every shard that either touches: an end deletes exactly the
@@ -104,10 +102,7 @@ const leasesConflict = (a: LeaseLocks, b: LeaseLocks): boolean =>
 
 /** One sequence of a session is one write, however often it is sent: the second sending is judged when the first is over. */
 export const locksOnSequence = (state: Transactions, tag: SessionTag): readonly Prepared[] =>
-  state.prepared.filter(({ work }) => {
-    const other = sessionWriteOf(work)?.tag
-    return other?.session === tag.session && other.sequence === tag.sequence
-  })
+  state.prepared.filter(({ tag: other }) => other?.sequence === tag.sequence && other.session === tag.session)
 
 export function overlapAny(some: readonly KeyRange[], others: readonly KeyRange[]): boolean {
   for (const a of some) for (const b of others) if (rangesOverlap(a, b)) return true
@@ -139,27 +134,26 @@ export function applyPrepare(
   after: Revision,
   range: KeyRange,
 ): { readonly state: Transactions; readonly vote: Vote } {
-  const { id, age, primary, participants, locks, work } = prepare
+  const { id, age, locks } = prepare
   if (hasEnded(state, id)) return { state, vote: { kind: 'over' } }
   if (state.frozen === true) return { state, vote: { kind: 'moved' } }
   if (!locks.every(lock => rangeCovers(range, lock))) return { state, vote: { kind: 'moved' } }
   const before = preparedOf(state, id)
   if (before !== undefined) return { state, vote: { kind: 'prepared', after: before.after } }
-  const leases = leaseLocksOf(work)
-  const tag = sessionWriteOf(work)?.tag
-  const sameWrite = tag === undefined ? [] : locksOnSequence(state, tag)
+  const own = toPrepared(prepare, after, [])
+  const { keyBits, leaseLocks, tag } = own
+  const sameWrite = tag === null ? [] : locksOnSequence(state, tag)
   const holders = state.prepared.filter(
     other =>
-      overlapAny(other.locks, locks) ||
-      leasesConflict(leaseLocksOf(other.work), leases) ||
+      holdsAny(other, locks, keyBits) ||
+      leasesConflict(other.leaseLocks, leaseLocks) ||
       sameWrite.includes(other),
   )
   if (holders.length > 0) {
     const dies = holders.some(holder => compareAges(holder.age, age) < 0)
     return { state, vote: dies ? { kind: 'die' } : { kind: 'wait', behind: holders.map(other => other.id) } }
   }
-  const prepared = [...state.prepared, { id, age, primary, participants, locks, work, after, heirs: [] }]
-  return { state: { ...state, prepared }, vote: { kind: 'prepared', after } }
+  return { state: { ...state, prepared: [...state.prepared, own] }, vote: { kind: 'prepared', after } }
 }
 
 /** Negative when `a` is older. Total: no two transactions have one id. */
@@ -211,14 +205,19 @@ export function applyOutcome(state: Transactions, id: TransactionId, outcome: Tr
 function endHere(state: Transactions, id: TransactionId): Omit<Ended, 'outcome'> {
   const released = preparedOf(state, id) ?? null
   const heirs = released?.heirs ?? []
-  const prepared = state.prepared.filter(other => other !== released)
+  const prepared = without(state.prepared, released)
   const known = state.ended.find(({ coordinator }) => coordinator === id.coordinator)
-  const others = state.ended.filter(other => other !== known)
-  const ended = [...(known?.ended ?? []), { sequence: id.sequence, heirs }].sort(
-    (a, b) => a.sequence - b.sequence,
-  )
+  const others = without(state.ended, known)
+  const earlier = known?.ended ?? []
+  const at = earlier.findLastIndex(({ sequence }) => sequence <= id.sequence) + 1
+  const ended = earlier.toSpliced(at, 0, { sequence: id.sequence, heirs })
   const mine = { coordinator: id.coordinator, below: known?.below ?? 0, ended }
   return { state: { ...state, prepared, ended: [...others, mine] }, released, heirs }
+}
+
+/** The list itself where it has no such item. */
+function without<Item>(items: readonly Item[], item: Item | null | undefined): readonly Item[] {
+  return item === null || item === undefined ? items : items.toSpliced(items.indexOf(item), 1)
 }
 
 function heirsOf(state: Transactions, id: TransactionId): readonly GroupId[] {
@@ -232,7 +231,7 @@ function heirsOf(state: Transactions, id: TransactionId): readonly GroupId[] {
  */
 export const forgetRecord = (state: Transactions, id: TransactionId): Transactions => ({
   ...state,
-  records: state.records.filter(record => !sameTransaction(record.id, id)),
+  records: without(state.records, recordOf(state, id)),
 })
 
 /**
@@ -247,5 +246,5 @@ export function acknowledgeEnds(state: Transactions, coordinator: Incarnation, b
   const known = state.ended.find(other => other.coordinator === coordinator)
   const ended = (known?.ended ?? []).filter(({ sequence, heirs }) => sequence >= below || heirs.length > 0)
   const mine = { coordinator, below: Math.max(below, known?.below ?? 0), ended }
-  return { ...state, ended: [...state.ended.filter(other => other !== known), mine] }
+  return { ...state, ended: [...without(state.ended, known), mine] }
 }

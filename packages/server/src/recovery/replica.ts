@@ -46,7 +46,7 @@ export class Replica {
       ...createGroupMachine('shard'),
       shard,
       config,
-      revisions: decodeRevisions(Buffer.concat(shard.revisions)),
+      revisions: decodeRevisions(shard.revisions.bytes()),
     }
     this.#noteCommitted()
     if (doubtfulParent !== null) this.exactUpTo = doubtfulParent.exactUpTo

@@ -64,7 +64,7 @@ function replayEntry(replay: Replay, machine: GroupMachine, entry: Entry): void 
     ...createGroupMachine('shard'),
     shard,
     config: machine.config,
-    revisions: decodeRevisions(Buffer.concat(shard.revisions)),
+    revisions: decodeRevisions(shard.revisions.bytes()),
   })
 }
 

@@ -386,7 +386,7 @@ const LEASES: readonly Variant[] = [
   patched(
     'a lease ends while a key is being attached, elsewhere',
     { attached: ['x'], transactions: [attachOver('y'), END_LEASE_OVER] },
-    patch('transactions.js', 'leasesConflict(leaseLocksOf(other.work), leases)', 'false'),
+    patch('transactions.js', 'leasesConflict(other.leaseLocks, leaseLocks)', 'false'),
   ),
   breached(
     'a lease ends while a key is being attached, in its home',
