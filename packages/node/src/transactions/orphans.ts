@@ -40,8 +40,6 @@ function isHeard({ state: { identity, peers }, now }: Turn, coordinator: Incarna
   )
 }
 
-const nameOf = ({ coordinator, sequence }: TransactionId): string => `${coordinator}/${sequence}`
-
 /** Called from time to time. */
 export function driveOrphans(turn: Turn, group: Group): void {
   const { orphans } = group
@@ -68,17 +66,16 @@ export function driveOrphans(turn: Turn, group: Group): void {
 
 function watch<Item extends { readonly id: TransactionId }>(
   { now }: Turn,
-  known: Map<string, Watched>,
+  known: Map<TransactionId, Watched>,
   items: readonly Item[],
   isOverdue: (id: TransactionId, ms: Millis) => boolean,
   act: (item: Item, watched: Watched) => void,
 ): void {
-  const names = new Set(items.map(({ id }) => nameOf(id)))
-  for (const name of known.keys()) if (!names.has(name)) known.delete(name)
+  const ids = new Set(items.map(({ id }) => id))
+  for (const id of known.keys()) if (!ids.has(id)) known.delete(id)
   for (const item of items) {
-    const name = nameOf(item.id)
-    const watched = known.get(name) ?? { since: now, busy: false, told: new Set(), untold: new Set() }
-    known.set(name, watched)
+    const watched = known.get(item.id) ?? { since: now, busy: false, telling: null }
+    known.set(item.id, watched)
     if (!watched.busy && isOverdue(item.id, now - watched.since)) {
       watched.busy = true
       act(item, watched)
@@ -105,7 +102,8 @@ function askPrimary(turn: Turn, group: Group, { id, primary }: Prepared, watched
 /** Tells everybody, then forgets. Who has ended its part stays told: no round has to reach all of them at once. */
 function finishRecord(turn: Turn, group: Group, record: DecisionRecord, watched: Watched): void {
   const { id, outcome, participants, heirs } = record
-  const { told, untold } = watched
+  watched.telling ??= { told: new Set(), untold: new Set() }
+  const { told, untold } = watched.telling
   told.add(group.id)
   for (const other of [...participants, ...heirs]) if (!told.has(other)) untold.add(other)
   const command = encodeShardCommand({ kind: 'end', id, outcome })
