@@ -2,7 +2,7 @@ import t from 'tap'
 import { groupId, leaseId, utf8, type ClientRequest, type Op } from '@kvorum/model'
 import type { MiniCluster, MiniNode } from './miniCluster.js'
 import { put } from './requests.js'
-import { locks, revisionOf, threeShards, write } from './threeShards.js'
+import { ledBy, locks, revisionOf, threeShards, write } from './threeShards.js'
 
 /** Who waits for the locks of transactions, and in which order it goes on. */
 
@@ -19,15 +19,6 @@ const putOp = (key: string): Op => ({
 })
 const puts = (...keys: string[]): ClientRequest =>
   write({ kind: 'txn', compares: [], success: keys.map(putOp), failure: [] })
-
-/** All groups are led by the node. */
-function ledBy(cluster: MiniCluster, node: MiniNode): void {
-  for (const group of [0, 1, 2, 3]) {
-    const leader = cluster.leaderOf(group)!
-    if (leader !== node) cluster.ask(leader, { kind: 'moveLeader', group: groupId(group), to: node.id })
-    cluster.until(() => cluster.leaderOf(group) === node)
-  }
-}
 
 const appliedIn = (node: MiniNode, group: number): number =>
   node.state.groups.get(groupId(group))!.machine.applied

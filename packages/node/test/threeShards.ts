@@ -1,12 +1,13 @@
 import {
   encodeShardCommand,
+  groupId,
   rangesOf,
   utf8,
   type ClientRequest,
   type ClientResult,
   type Op,
 } from '@kvorum/model'
-import { MiniCluster, type MiniOptions } from './miniCluster.js'
+import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 
 /** A cluster whose keys are in three shards, and what tests of several shards ask it. */
 
@@ -21,6 +22,15 @@ export function threeShards(options: MiniOptions = {}): MiniCluster {
   const cluster = new MiniCluster({ ranges: THREE, oracle: true, ...options })
   cluster.until(() => [0, 1, 2, 3].every(group => cluster.leaderOf(group) !== undefined))
   return cluster
+}
+
+/** All groups are led by the node. */
+export function ledBy(cluster: MiniCluster, node: MiniNode): void {
+  for (const group of [0, 1, 2, 3]) {
+    const leader = cluster.leaderOf(group)!
+    if (leader !== node) cluster.ask(leader, { kind: 'moveLeader', group: groupId(group), to: node.id })
+    cluster.until(() => cluster.leaderOf(group) === node)
+  }
 }
 
 export const write = (op: Op): ClientRequest => ({

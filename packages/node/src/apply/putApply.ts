@@ -1,5 +1,6 @@
-import type { Entry, PlainPut, Reply } from '@kvorum/model'
+import { pointRange, type Entry, type PlainPut, type Reply } from '@kvorum/model'
 import { putAtOnce } from '@kvorum/machine'
+import { locksOn, locksOnSequence, type Transactions } from '@kvorum/placement'
 import { answerPlainly } from '../calls/calls.js'
 import { armLeases } from '../leases/leases.js'
 import type { Group, Turn } from '../state/state.js'
@@ -19,7 +20,7 @@ export function applyPut(turn: Turn, group: Group, entry: Entry, put: PlainPut):
   const { stamp } = put
   const { mode, transactions } = machine.revisions
   if (shard === null || (stamp === null) !== (mode.kind === 'dense')) return false
-  if (transactions.prepared.length > 0 || transactions.frozen === true) return false
+  if (transactions.frozen === true || meetsLocks(transactions, put)) return false
   const { state } = turn
   const hub = state.hub.shards.get(group.id)
   const isWatched = state.hub.merged.size > 0 || (hub !== undefined && wantsEvents(turn, hub))
@@ -45,6 +46,17 @@ export function applyPut(turn: Turn, group: Group, entry: Entry, put: PlainPut):
     )
   else proposalLost(turn, group, proposal.call)
   return true
+}
+
+/** Whether a transaction has locked its key, is another sending of it, or may be ending its session. */
+function meetsLocks(transactions: Transactions, { data, keyStart, keyEnd, session }: PlainPut): boolean {
+  if (transactions.prepared.length === 0) return false
+  if (locksOn(transactions, [pointRange(data.subarray(keyStart, keyEnd))]).length > 0) return true
+  if (session === null) return false
+  return (
+    locksOnSequence(transactions, session).length > 0 ||
+    transactions.prepared.some(({ leaseLocks }) => leaseLocks.ends)
+  )
 }
 
 const PUT_REPLY: Reply = { kind: 'op', op: { kind: 'put', prev: null } }

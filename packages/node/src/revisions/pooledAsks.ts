@@ -4,8 +4,8 @@ import { noteOracleTerm } from '../state/headers.js'
 import type { Turn } from '../state/state.js'
 
 /**
- * All shards that this node leads ask the oracle in one question, and what comes up meanwhile is in the next. Their writes then
- * reach the logs together, in one write to the disk and one message to each peer.
+ * All shards that this node leads, and all transactions that it coordinates, ask the oracle in one question, and what comes up
+ * meanwhile is in the next. Their entries then reach the logs together, in one write to the disk and one message to each peer.
  */
 export interface PooledAsks {
   readonly waiting: PooledAsk[]

@@ -6,6 +6,7 @@ import {
   type ClientRequest,
   type ClientResult,
   type GroupId,
+  type Millis,
   type Reply,
 } from '@kvorum/model'
 import { openCall } from '../calls/calls.js'
@@ -48,12 +49,14 @@ function answerForAbsorbed(turn: Turn, bytes: Uint8Array, done: Done): void {
 }
 
 export function ask(turn: Turn, id: GroupId, request: ClientRequest, done: Done): void {
-  const due = turn.now + turn.state.options.electionTimeoutMs * 2 + STEP_MS
-  const call = openCall(turn, { kind: 'own', done }, request, due)
+  const call = openCall(turn, { kind: 'own', done }, request, dueOfStep(turn))
   if (call === null) return
   call.group = id
   turn.routing.push(call)
 }
+
+/** Until when one step of a transaction is waited for. */
+export const dueOfStep = ({ now, state }: Turn): Millis => now + state.options.electionTimeoutMs * 2 + STEP_MS
 
 /** Beside two elections. */
 const STEP_MS = 1_000

@@ -7,7 +7,6 @@ import {
   encodeShardCommand,
   encodeWork,
   LIMITS,
-  META_GROUP,
   NO_HEADER,
   refuse,
   type CommandHeader,
@@ -33,10 +32,10 @@ import {
   type CoordinatorOrder,
 } from '@kvorum/placement'
 import { answerCall, failCall, finishCall, type Call } from '../calls/calls.js'
-import { noteOracleTerm, oracleTerm } from '../state/headers.js'
+import { oracleTerm } from '../state/headers.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { answerToKeep, asksForData, isKept, replyTo } from './answers.js'
-import { ask, askShard, endedIn } from './asking.js'
+import { ask, askShard, dueOfStep, endedIn } from './asking.js'
 import { mayGoOn } from './revoking.js'
 import { sharesOf } from './shares.js'
 import type { ClientTransaction, Running, RunningPart, Task } from './state.js'
@@ -218,16 +217,16 @@ function refused(turn: Turn, running: Running, error: KvError): void {
   advance(turn, running, step)
 }
 
-function askRevision(turn: Turn, running: Running): void {
-  const request = { kind: 'oracle', ask: { kind: 'alloc', count: 1 } } as const
-  ask(turn, META_GROUP, request, (later, result) => {
-    const reply = result.ok ? decodeReply(result.value.body) : null
-    if (!result.ok) refused(later, running, result.error)
-    else if (reply?.kind !== 'block') refused(later, running, refuse('internal').error)
-    else {
-      noteOracleTerm(later.state, result.value.header.term)
-      choose(later, running, reply.first)
-    }
+/** A question that fails is asked again for a while: an abort would be more work for shards that may be slow already. */
+function askRevision(turn: Turn, running: Running, until = dueOfStep(turn)): void {
+  if (running.coordinator.phase.kind !== 'asking') return
+  turn.state.asks.waiting.push({
+    count: 1,
+    done: (later, revision) => {
+      if (revision !== null) choose(later, running, revision)
+      else if (later.now < until) after(later, RETRY_MS, now => askRevision(now, running, until))
+      else refused(later, running, refuse('timeout').error)
+    },
   })
 }
 
@@ -386,7 +385,7 @@ export function driveTransactions(turn: Turn): void {
     for (const { run } of due) run(turn)
   }
   for (const running of duty.running.values())
-    if (running.work.call.done) refused(turn, running, refuse('canceled').error)
+    if (!running.answered && running.work.call.done) refused(turn, running, refuse('canceled').error)
 }
 
 export const nextTransactionDue = ({ transactions }: NodeState): Millis =>
