@@ -1,4 +1,4 @@
-import { METHOD, putManyRequest, putRequest } from './messages.js'
+import { METHOD, putManyRequest, putRequest, rangeRequest } from './messages.js'
 import { keyOf, patchDigits, randomIndexes, valueBytes, type KeySpace, type Requests } from './requests.js'
 
 /** Where the keys of one shard are, in a cluster that shardedServer.ts began. */
@@ -21,6 +21,16 @@ export function shardPuts(spaces: readonly KeySpace[], seed: number): Requests {
     return { message, digitsAt: [digitsIn(message, space)] }
   })
   return randomRequests(METHOD.put, spaces[0]!.keys, templates, seed)
+}
+
+/** Linearizable reads of keys that are there, each in one of the shards. */
+export function shardReads(spaces: readonly KeySpace[], seed: number): Requests {
+  const templates = spaces.map(space => {
+    const message = rangeRequest(keyOf(space, 0))
+    return { message, digitsAt: [digitsIn(message, space)] }
+  })
+  const { keys, valueBytes: responseBytesMin } = spaces[0]!
+  return { ...randomRequests(METHOD.range, keys, templates, seed), responseBytesMin }
 }
 
 /** Transactions of two puts: in each of these pairs of spaces, which may be in two shards or in one. */

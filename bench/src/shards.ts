@@ -2,12 +2,13 @@ import { parseArgs } from 'node:util'
 import type { Cluster } from './cluster.js'
 import { Clusters } from './clusters.js'
 import { compactionCost } from './compactionCost.js'
+import { fill } from './fill.js'
 import type { Http2Connection } from './http2/connection.js'
 import { closedLoop } from './load.js'
 import { machineLine, versionOf } from './machine.js'
 import { cpuSeconds } from './processes.js'
 import type { Requests } from './requests.js'
-import { pairTransactions, shardPuts, spaceOfShard } from './shardLoads.js'
+import { pairTransactions, shardPuts, shardReads, spaceOfShard } from './shardLoads.js'
 import { RANGES, splitPauses, type SplitPauses } from './splitPauses.js'
 import { figure, markdownTable, median } from './table.js'
 import { watchDelay } from './watchDelay.js'
@@ -20,6 +21,9 @@ import { watchDelay } from './watchDelay.js'
 const SHARDS = 16
 const WATCHED = 8
 const KEYS = 20_000
+/** Of each shard. They fit into the row cache. */
+const READ_KEYS = 4_000
+const PUTS_BESIDE_READS = 8
 const VALUE_BYTES = 256
 const CONNECTIONS = 2
 /** The puts whose history is compacted. */
@@ -37,6 +41,8 @@ interface Load {
   readonly title: string
   readonly side: 'dense' | 'sharded'
   readonly requests: (seed: number) => Requests
+  /** Puts go on meanwhile. They are not counted, but their CPU time is. */
+  readonly besidePuts?: boolean
 }
 
 const space = (shard: number) => spaceOfShard(shard, KEYS, VALUE_BYTES)
@@ -44,6 +50,16 @@ const first = (shards: number) => Array.from({ length: shards }, (_, shard) => s
 /** Each shard with itself, or with the next. */
 const pairs = (distance: number) =>
   Array.from({ length: SHARDS }, (_, i) => [space(i), space((i + distance) % SHARDS)] as const)
+
+const READ_SPACES = first(SHARDS).map(each => ({ ...each, keys: READ_KEYS }))
+
+function readLoads(title: string, besidePuts: boolean): Load[] {
+  const requests = (seed: number): Requests => shardReads(READ_SPACES, seed)
+  return [
+    { title: `${title}, one shard, no oracle`, side: 'dense', requests, besidePuts },
+    { title: `${title}, ${SHARDS} shards`, side: 'sharded', requests, besidePuts },
+  ]
+}
 
 const LOADS: readonly Load[] = [
   { title: 'put, one shard, no oracle', side: 'dense', requests: seed => shardPuts(first(SHARDS), seed) },
@@ -71,6 +87,8 @@ const LOADS: readonly Load[] = [
     side: 'sharded',
     requests: seed => pairTransactions(pairs(1).slice(0, 1), seed),
   },
+  ...readLoads('read', false),
+  ...readLoads(`read beside ${PUTS_BESIDE_READS} puts`, true),
 ]
 
 interface Measured {
@@ -122,22 +140,26 @@ async function startSide(clusters: Clusters, settings: Settings, shards: number)
   const connections: Http2Connection[] = []
   for (let i = 0; i < CONNECTIONS * cluster.size; i++)
     connections.push(await cluster.connect(i % cluster.size))
+  for (const each of READ_SPACES) await fill(connections[0]!, each)
   return { cluster, connections }
 }
 
 async function measure(
   { cluster, connections }: Side,
-  requests: Requests,
+  load: Load,
+  seed: number,
   inFlight: number,
   { warmupMs, measureMs }: Settings,
 ): Promise<Measured> {
   const total = (): number => cluster.pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0)
   let before = 0
   let used = 0
-  const result = await closedLoop({ warmupMs, measureMs, requests, connections }, inFlight, {
-    begin: () => (before = total()),
-    end: () => (used = total() - before),
-  })
+  const plan = { warmupMs, measureMs, requests: load.requests(seed), connections }
+  const puts = { ...plan, requests: shardPuts(READ_SPACES, seed + 1) }
+  const [result] = await Promise.all([
+    closedLoop(plan, inFlight, { begin: () => (before = total()), end: () => (used = total() - before) }),
+    load.besidePuts === true ? closedLoop(puts, PUTS_BESIDE_READS, {}) : null,
+  ])
   if (result.failed > 0) process.stderr.write(`${result.failed} failed: ${result.firstFailure}\n`)
   return { ...result, cpuPer1000: (used / result.ok) * 1_000 }
 }
@@ -149,9 +171,9 @@ async function measureAll(
   const results = new Map<string, Measured[]>()
   for (const inFlight of settings.inFlight)
     for (let round = 1; round <= settings.rounds; round++)
-      for (const { title, side, requests } of LOADS) {
-        const measured = await measure(sides[side], requests(round), inFlight, settings)
-        const row = `${title}, ${inFlight} in flight`
+      for (const load of LOADS) {
+        const measured = await measure(sides[load.side], load, round, inFlight, settings)
+        const row = `${load.title}, ${inFlight} in flight`
         results.set(row, [...(results.get(row) ?? []), measured])
         process.stderr.write(`${row}, round ${round}: ${measured.perSecond.toFixed(0)}/s\n`)
       }
