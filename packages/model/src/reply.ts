@@ -63,7 +63,10 @@ export type Reply =
   | ({ readonly kind: 'hashed' } & StoreHash)
   /** Of the oracle: `count` revisions from `first` on. */
   | { readonly kind: 'block'; readonly first: Revision; readonly count: number }
-  /** Of a shard's leader: everything at or below the header's revision is applied at `index`. */
+  /**
+   * Of a shard's leader: everything at or below the header's revision is applied at `index`. Of the oracle, with the current
+   * revision: the meta group has committed no more than `index`.
+   */
   | { readonly kind: 'resolved'; readonly index: Index }
   /** Of a shard that is followed: the same, by what it has applied itself. */
   | {

@@ -16,6 +16,7 @@ import { createPersisting } from './persisting.js'
 import { NO_KEYS } from './replicas/claims.js'
 import { createDormant, takeDormant } from './replicas/dormant.js'
 import { emptyGroup, failsClosed } from './replicas/groups.js'
+import { createCurrentReads } from './reads/currentReads.js'
 import { createRecentRevision } from './reads/recentRevision.js'
 import { createReplicas } from './replicas/replicaRecords.js'
 import { startWithoutState } from './replicas/withoutState.js'
@@ -93,6 +94,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     standings: [],
     holds: [],
     recent: createRecentRevision(),
+    currentReads: createCurrentReads(),
     nextId: firstIdOf(initial.identity.boot),
     seen: createSeen(),
     lastTurnAt: 0,

@@ -31,6 +31,7 @@ import {
   sendings,
 } from './members/ways.js'
 import { nextPersist, orderPersist, persisted, persistRefused } from './persisting.js'
+import { askCurrent } from './reads/currentReads.js'
 import { holdState, openHolds } from './reads/holds.js'
 import { driveStandings } from './reads/standing.js'
 import { receiveChunk } from './replicas/snapshotInstall.js'
@@ -334,6 +335,7 @@ function fireTimers(it: Turn): void {
 function settle(it: Turn): void {
   for (;;) {
     routeOwn(it)
+    askCurrent(it)
     if (it.touched.size === 0) sendPooledAsks(it)
     if (it.touched.size === 0 && it.routing.length === 0) return
     const groups = it.touched

@@ -4,6 +4,7 @@ import {
   compareEnds,
   intersectRanges,
   isEmptyRange,
+  isPoint,
   rangeContains,
   type Epoch,
   type GroupId,
@@ -82,6 +83,9 @@ export interface RoutePart {
 
 /** Cuts ranges at the shards' borders. Parts come in key order; an empty list of ranges touches no shard. */
 export function routeRanges(map: ShardMap, ranges: readonly KeyRange[]): RoutePart[] {
+  const [only] = ranges
+  if (ranges.length === 1 && isPoint(only!) && map.shards.length > 0)
+    return [{ shard: shardOf(map, only!.start), ranges }]
   const touched = new Map<number, KeyRange[]>()
   for (const range of ranges) {
     for (let at = indexAt(map, range.start); at < map.shards.length; at++) {

@@ -28,6 +28,7 @@ import { askPart } from '../calls/gather.js'
 import { learnRoute } from '../calls/routing.js'
 import { agedHeader, noteOracleTerm } from '../state/headers.js'
 import type { Turn } from '../state/state.js'
+import { readResolved } from './readAtOnce.js'
 import type { StandsAt } from './standing.js'
 
 /**
@@ -42,7 +43,7 @@ interface ReadAt {
   readonly revision: Revision
   readonly term: Term
   /** Where each touched shard has applied everything that can be read. */
-  readonly indices: Map<GroupId, Index>
+  readonly indices: ReadonlyMap<GroupId, Index>
   /** How long ago the revision was the newest; 0: it was when the read began. */
   readonly ageMs: number
   /** It was given up for another attempt. */
@@ -59,25 +60,31 @@ export function readAtOneRevision(turn: Turn, call: Call): void {
     }
     const { revision, term } = result.value.header
     noteOracleTerm(later.state, term)
-    resolve(later, { call, revision, term, indices: new Map(), ageMs: 0, anew: false })
+    resolveAndRead(later, call, { revision, term })
   })
+}
+
+/** The same from a revision that the oracle has named since the read arrived. */
+export function resolveAndRead(turn: Turn, call: Call, { revision, term }: StandsAt): void {
+  const indices = new Map<GroupId, Index>()
+  resolve(turn, { call, revision, term, indices, ageMs: 0, anew: false }, indices)
 }
 
 /** The same at a revision at which the shards that it touches are known to stand. */
 export function readStanding(
   turn: Turn,
   call: Call,
-  at: StandsAt,
+  { revision, term }: StandsAt,
   indices: ReadonlyMap<GroupId, Index>,
   ageMs: number,
 ): void {
-  begin(turn, { call, ...at, indices: new Map(indices), ageMs, anew: false })
+  begin(turn, { call, revision, term, indices, ageMs, anew: false })
 }
 
 const requestOf = ({ call }: ReadAt): ReadRequest => call.request as ReadRequest
 
-function resolve(turn: Turn, read: ReadAt): void {
-  const { call, indices } = read
+function resolve(turn: Turn, read: ReadAt, indices: Map<GroupId, Index>): void {
+  const { call } = read
   const { op } = requestOf(read)
   const parts = routeRanges(turn.state.shards, rangesOf(op))
   const [first] = turn.state.shards.shards
@@ -111,10 +118,19 @@ function begin(turn: Turn, read: ReadAt): void {
       answerPlainly(later, read.call, header, { kind: 'op', op: reply.value })
     }
   }
-  if (op.kind === 'range' && pageBytes !== undefined) {
+  const known = readInMemory(turn, read)
+  if (known !== null) done(turn, ok(known))
+  else if (op.kind === 'range' && pageBytes !== undefined) {
     if (countsAll === true) readFitting(turn, read, op, pageBytes, done)
     else readPage(turn, read, op, { pageBytes }, done)
   } else readOp(turn, read, op, done)
+}
+
+function readInMemory({ state }: Turn, read: ReadAt): RangeReply | null {
+  if (read.call.done || read.indices.size !== 1) return null
+  const [only] = read.indices
+  const [group, index] = only!
+  return readResolved(state, group, requestOf(read), read.revision, index)
 }
 
 type Done<Reply> = (turn: Turn, reply: Result<Reply>) => void

@@ -24,7 +24,7 @@ import { serveHistory } from '../watch/follows.js'
 import { readLocally } from './localReads.js'
 import { readAtOneRevision } from './oracleReads.js'
 import { serveRows } from './shardRows.js'
-import type { Resolution } from './serializableReads.js'
+import type { Resolution } from './resolution.js'
 
 /**
  * Linearizable reads (thesis 6.4): all that arrived in one turn share one round. The round's index is taken

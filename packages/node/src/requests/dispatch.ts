@@ -25,7 +25,7 @@ import { revokeLease } from '../leases/revoke.js'
 import { hashForCall } from '../reads/hashing.js'
 import { answersAged } from '../reads/agedReads.js'
 import { readLocally } from '../reads/localReads.js'
-import { readAtOneRevision } from '../reads/oracleReads.js'
+import { readCurrent } from '../reads/currentReads.js'
 import { readAtOnce } from '../reads/readAtOnce.js'
 import { answersRecently } from '../reads/recentRevision.js'
 import { hasReadNewer, queueRead, readAt } from '../reads/reads.js'
@@ -227,7 +227,7 @@ const isTakenApart = (state: Turn['state'], { origin, request }: Call): boolean 
 function takeApart(turn: Turn, call: Call): void {
   const { request } = call
   if (request.kind === 'compact') compactShards(turn, call, request)
-  else if (!answersRecently(turn, call) && !answersSerializably(turn, call)) readAtOneRevision(turn, call)
+  else if (!answersRecently(turn, call) && !answersSerializably(turn, call)) readCurrent(turn, call)
 }
 
 function groupOf(turn: Turn, call: Call): GroupId | null {

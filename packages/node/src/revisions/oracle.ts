@@ -79,7 +79,7 @@ export function driveOracle(turn: Turn, group: Group): void {
   for (const answer of settled.answers) {
     const [revision, body] =
       answer.kind === 'current'
-        ? [answer.revision, encodeReply({ kind: 'done' })]
+        ? [answer.revision, encodeReply({ kind: 'resolved', index: raft.commit })]
         : [answer.first, encodeReply({ kind: 'block', first: answer.first, count: answer.count })]
     noteOracleTerm(turn.state, oracle.term)
     answerCall(turn, answer.to, { revision, term: oracle.term }, body)

@@ -4,7 +4,7 @@ import type { Group } from '../state/state.js'
 /**
  * How many requests for single keys the leader of a shard has had since it last told of it, and a sample of the keys:
  * every n-th one, and half as many of them whenever there are too many. Counted only where the oracle gives revisions,
- * since an only shard has no others to be compared with; there every read asks the leader, too.
+ * since an only shard has no others to be compared with; there reads ask the leader, too, unless nothing is written.
  */
 export interface Demand {
   requests: number

@@ -32,6 +32,7 @@ import type { MembersKnown } from '../members/membershipDuty.js'
 import type { RosterDuty } from '../members/roster.js'
 import type { Persisting } from '../persisting.js'
 import type { Hold } from '../reads/holds.js'
+import type { CurrentReads } from '../reads/currentReads.js'
 import type { Reads } from '../reads/reads.js'
 import type { RecentRevision } from '../reads/recentRevision.js'
 import type { Standing } from '../reads/standing.js'
@@ -134,6 +135,7 @@ export interface NodeState {
 
   /** Of reads that may be so old, where there are several shards. */
   readonly recent: RecentRevision
+  readonly currentReads: CurrentReads
 
   // shards
   /** At the meta group's leader: operations on shards, by the group they make. */

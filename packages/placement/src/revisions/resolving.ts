@@ -20,10 +20,13 @@ export type ResolveRequest = Omit<Resolve, 'proof' | 'asksBelow'> & { readonly p
  */
 export const askResolve = (
   leader: LeaderRevisions,
-  { patient, ...resolve }: ResolveRequest,
+  { id, revision, ranges, patient }: ResolveRequest,
 ): LeaderRevisions => ({
   ...leader,
-  resolves: [...leader.resolves, { ...resolve, asksBelow: patient ? leader.nextAsk : 0, proof: WANTED }],
+  resolves: [
+    ...leader.resolves,
+    { id, revision, ranges, asksBelow: patient ? leader.nextAsk : 0, proof: WANTED },
+  ],
 })
 
 /** Its bounded time for waiting is over: a steady stream of writes must not starve a reader. */

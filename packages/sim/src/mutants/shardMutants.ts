@@ -284,5 +284,23 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'catchUps',
     seeds: [13],
   },
+  {
+    id: 'M82',
+    title: 'a read relies on a promise for an earlier revision',
+    file: 'node/dist/reads/resolution.js',
+    text: ' && promised.revision >= revision',
+    replacement: '',
+    profile: 'shards',
+    seeds: [1],
+  },
+  {
+    id: 'M83',
+    title: 'a linearizable read takes the revision that the oracle named for earlier reads',
+    file: 'node/dist/reads/currentReads.js',
+    text: 'at: { revision, term }',
+    replacement: 'at: { revision: state.currentReads.revision || revision, term }',
+    profile: 'shards',
+    seeds: [1],
+  },
   ...MERGE_MUTANTS,
 ]
