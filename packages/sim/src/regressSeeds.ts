@@ -348,4 +348,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 12,
     found: 'a damaged leader called a sound member corrupt, because the third gave no hash at that moment',
   },
+  {
+    seed: 9007,
+    profile: 'deposed',
+    draw: 12,
+    found: 'the checker held a member whose clock stood still to the age of a read (its own mistake)',
+  },
 ]

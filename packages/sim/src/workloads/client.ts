@@ -172,8 +172,8 @@ export class Client {
   #seen(group: GroupId, request: KvRequest, { revision }: KvResult, call: Micros): void {
     const { plan, observer, schedule } = this.cluster
     const { cluster, faults } = plan.swarm
-    // A clock that stands still measures no age.
-    if (faults.clock.freeze.every > 0) return
+    // A clock that stands still measures no age, and that of a deposed leader does stand still.
+    if (faults.clock.freeze.every > 0 || faults.deposed.every > 0) return
     const order = cluster.oracle ? META_GROUP : group
     if (!mayBeOld(request)) observer.agedReads.confirmed(order, schedule.now, revision)
     else if (request.kind === 'read' && request.maxAgeMs !== undefined)
