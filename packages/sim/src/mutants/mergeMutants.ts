@@ -8,7 +8,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'if (isFrozen(right.machine))',
     replacement: 'if (true)',
     profile: 'merges',
-    seeds: [5],
+    seeds: [11],
   },
   {
     id: 'M68',
@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isFrozen(machine))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [2],
+    seeds: [17],
   },
   {
     id: 'M69',
@@ -26,7 +26,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'takeSession(entry, session);',
     replacement: ';',
     profile: 'merges',
-    seeds: [14],
+    seeds: [10],
   },
   {
     id: 'M70',
@@ -35,7 +35,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [14],
+    seeds: [6],
   },
   {
     id: 'M71',
@@ -62,7 +62,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isUseless(state, group))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [3],
+    seeds: [2],
   },
   {
     id: 'M74',
@@ -80,7 +80,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'mustAskHome(turn.state, group, call)',
     replacement: 'false',
     profile: 'resends',
-    seeds: [9],
+    seeds: [17],
   },
   {
     id: 'M78',

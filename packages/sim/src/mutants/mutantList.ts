@@ -40,7 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'delays',
     draw: 3,
-    seeds: [1],
+    seeds: [6],
   },
   {
     id: 'M9',
@@ -91,7 +91,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (isJoint(raft.config) || newestConfig(raft).index > raft.commit)',
     replacement: 'if (isJoint(raft.config))',
     profile: 'members',
-    seeds: [6],
+    seeds: [5],
     breaks: 'I12',
   },
   {
@@ -101,7 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'Math.min(reachedBy(config.voters, match), reachedBy(config.outgoing, match))',
     replacement: 'reachedBy(config.voters, match)',
     profile: 'members',
-    seeds: [4],
+    seeds: [3],
     breaks: 'I8',
   },
   {
@@ -157,7 +157,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].map(row => row()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [6],
+    seeds: [44],
     breaks: BY_ITSELF,
   },
   {
@@ -207,7 +207,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'worked !== null && publishedAt !== 0;',
     replacement: 'worked !== null;',
     profile: 'elections',
-    seeds: [20],
+    seeds: [8],
     breaks: 'I39',
   },
   {
@@ -228,7 +228,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'swarm',
     draw: 3,
-    seeds: [23],
+    seeds: [30],
     breaks: 'I49',
   },
   {
@@ -337,7 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'const turns = 0;\n    group.opening = null;',
     profile: 'blackouts',
     virtualSeconds: 16,
-    seeds: [8],
+    seeds: [1],
     breaks: 'I55',
   },
 ]

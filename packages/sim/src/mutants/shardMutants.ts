@@ -98,7 +98,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [75],
+    seeds: [29],
     breaks: 'I39',
   },
   {
@@ -143,7 +143,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 7,
-    seeds: [11],
+    seeds: [2],
     breaks: 'I39',
   },
   {
@@ -194,7 +194,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '? () => undefined',
     profile: 'sessions',
     draw: 11,
-    seeds: [1],
+    seeds: [2],
   },
   {
     id: 'M63',
@@ -204,7 +204,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [71],
+    seeds: [1],
   },
   {
     id: 'M64',
@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isSplitUndecided(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [8],
+    seeds: [6],
   },
   {
     id: 'M65',
