@@ -28,7 +28,7 @@ import { askPart } from '../calls/gather.js'
 import { learnRoute } from '../calls/routing.js'
 import { agedHeader, noteOracleTerm } from '../state/headers.js'
 import type { Turn } from '../state/state.js'
-import { readResolved } from './readAtOnce.js'
+import { readResolved } from './readResolved.js'
 import type { StandsAt } from './standing.js'
 
 /**

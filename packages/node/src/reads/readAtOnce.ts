@@ -1,21 +1,12 @@
-import { readNow, type Machine } from '@kvorum/machine'
-import {
-  ok,
-  passesFence,
-  plainAnswer,
-  type ClientRequest,
-  type ClientResult,
-  type GroupId,
-  type Index,
-  type RangeReply,
-  type Revision,
-} from '@kvorum/model'
+import { readNow } from '@kvorum/machine'
+import { ok, plainAnswer, type ClientRequest, type ClientResult } from '@kvorum/model'
 import { hasKeysOf } from '../calls/routing.js'
 import { isUnchecked } from '../state/checking.js'
 import { hasState } from '../state/groupMachine.js'
 import { keepTerm, noteTold, termOf } from '../state/headers.js'
-import { inOracleMode, isAbsorbed } from '../state/membership.js'
+import { inOracleMode } from '../state/membership.js'
 import type { Group, NodeState } from '../state/state.js'
+import { isRefused } from './readResolved.js'
 import { hasReadNewer } from './reads.js'
 
 /**
@@ -37,32 +28,6 @@ export function readAtOnce(state: NodeState, request: ClientRequest): ClientResu
   const header = keepTerm(state, { revision: read.revision, term: termOf(state, group) })
   return ok(plainAnswer(header, { kind: 'op', op: read.reply }))
 }
-
-/**
- * One key that is in memory, at a revision to which its shard is resolved at `index`. Null: the read takes the usual way, which also
- * decides every refusal.
- */
-export function readResolved(
-  state: NodeState,
-  id: GroupId,
-  request: Extract<ClientRequest, { kind: 'read' }>,
-  revision: Revision,
-  index: Index,
-): RangeReply | null {
-  const group = state.groups.get(id)
-  if (request.op.kind !== 'range' || group === undefined || !hasState(group) || isUnchecked(group))
-    return null
-  const shard = group.machine.shard!
-  if (group.machine.applied < index || revision < shard.compactRevision || isAbsorbed(state, id)) return null
-  if (!hasKeysOf(group, request) || isRefused(shard, request)) return null
-  const read = readNow(shard, state.overlay, request.op, revision)
-  if (read === null) return null
-  state.operations.ranges++
-  return read.reply
-}
-
-const isRefused = ({ guard, authFence }: Machine, { authority }: ClientRequest): boolean =>
-  guard.corrupt || !passesFence(authFence, authority?.fence ?? null)
 
 /** The only shard, if clients may see this node's replica of it. */
 function servingShard(state: NodeState): Group | null {
