@@ -1,24 +1,12 @@
 import t from 'tap'
-import { groupId, leaseId, utf8, type ClientRequest, type Op } from '@kvorum/model'
+import { groupId, leaseId } from '@kvorum/model'
 import type { MiniCluster, MiniNode } from './miniCluster.js'
 import { put } from './requests.js'
-import { ledBy, locks, revisionOf, threeShards, write } from './threeShards.js'
+import { ledBy, locks, puts, revisionOf, threeShards } from './threeShards.js'
 
 /** Who waits for the locks of transactions, and in which order it goes on. */
 
 const HOME = groupId(1)
-
-const putOp = (key: string): Op => ({
-  kind: 'put',
-  key: utf8(key),
-  value: utf8('1'),
-  lease: leaseId(0n),
-  prevKv: false,
-  ignoreValue: false,
-  ignoreLease: false,
-})
-const puts = (...keys: string[]): ClientRequest =>
-  write({ kind: 'txn', compares: [], success: keys.map(putOp), failure: [] })
 
 const appliedIn = (node: MiniNode, group: number): number =>
   node.state.groups.get(groupId(group))!.machine.applied

@@ -1,22 +1,10 @@
 import t from 'tap'
-import { groupId, leaseId, META_GROUP, utf8, type ClientRequest, type Op } from '@kvorum/model'
+import { groupId, META_GROUP, type ClientRequest } from '@kvorum/model'
 import type { MiniCluster, MiniNode } from './miniCluster.js'
 import { get, pairs, put, ALL } from './requests.js'
-import { heldLocks, ledBy, threeShards, write } from './threeShards.js'
+import { heldLocks, ledBy, puts, threeShards } from './threeShards.js'
 
 /** What shards and transactions that are busy at the same time have in common, and what they do not. */
-
-const putOp = (key: string): Op => ({
-  kind: 'put',
-  key: utf8(key),
-  value: utf8('txn'),
-  lease: leaseId(0n),
-  prevKv: false,
-  ignoreValue: false,
-  ignoreLease: false,
-})
-const puts = (...keys: string[]): ClientRequest =>
-  write({ kind: 'txn', compares: [], success: keys.map(putOp), failure: [] })
 
 function ledByFirst(): { cluster: MiniCluster; leader: MiniNode; other: MiniNode } {
   const cluster = threeShards()

@@ -1,6 +1,7 @@
 import {
   encodeShardCommand,
   groupId,
+  leaseId,
   rangesOf,
   utf8,
   type ClientRequest,
@@ -38,6 +39,20 @@ export const write = (op: Op): ClientRequest => ({
   ranges: rangesOf(op),
   command: encodeShardCommand({ kind: 'write', op }),
 })
+
+const putOp = (key: string): Op => ({
+  kind: 'put',
+  key: utf8(key),
+  value: utf8('1'),
+  lease: leaseId(0n),
+  prevKv: false,
+  ignoreValue: false,
+  ignoreLease: false,
+})
+
+/** One transaction that puts all these keys. */
+export const puts = (...keys: string[]): ClientRequest =>
+  write({ kind: 'txn', compares: [], success: keys.map(putOp), failure: [] })
 
 export function revisionOf(result: ClientResult): number {
   if (!result.ok) throw new Error(`refused: ${result.error.code}`)
