@@ -1,4 +1,5 @@
 import type { Millis, ReplicaId } from '@kvorum/model'
+import { isJoint } from './membership.js'
 import { send } from './outbox.js'
 import type { Progress } from './progress.js'
 import type { Raft } from './raft.js'
@@ -44,9 +45,12 @@ export function transferLeadership(raft: Raft, now: Millis, to: ReplicaId): Refu
   return null
 }
 
-/** `from` answered. When it is the target and holds everything, it is told to go; told again if that was lost. */
+/**
+ * `from` answered. When it is the target and holds everything, it is told to go; told again if that was lost. Not in a joint
+ * configuration: the entry that leaves it could reach the others first, and they would refuse the target their votes.
+ */
 export function continueTransfer(raft: Raft, from: ReplicaId): void {
-  if (raft.role !== 'leader') return
+  if (raft.role !== 'leader' || isJoint(raft.config)) return
   const progress = raft.progress.get(from)
   if (progress?.match !== raft.lastIndex) return
   if (raft.transfer?.to === from) send(raft, from, { kind: 'timeoutNow' })
