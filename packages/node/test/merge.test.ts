@@ -147,31 +147,62 @@ t.test('Answers of a session and keys of a lease are merged all the way into the
 const isFreeze = ({ kind, data }: Entry): boolean =>
   kind === 'normal' && decodeShardCommand(data).kind === 'freeze'
 
-t.test('Writes behind the freeze that never commit go to the merged shard', async t => {
-  const { cluster, node } = started()
-  const right = cluster.leaderOf(3)!.state.groups.get(groupId(3))!
-  const isFrozen = (): boolean => right.machine.revisions.transactions.frozen === true
-  let freeze = Infinity
-  cluster.isLost = parcel => {
-    if (parcel.kind !== 'raft' || parcel.group !== right.id) return false
-    const { message } = parcel
-    if (message.kind === 'append') freeze = message.entries.findLast(isFreeze)?.index ?? freeze
-    return message.kind === 'appendReply' && message.prevIndex >= freeze
-  }
-  reply(cluster.ask(node, merge(2, 3)))
-  const sent: [MiniNode, number][] = []
-  while (!isFrozen()) {
-    for (const each of cluster.nodes) sent.push([each, each.request(put('y', '2'))])
-    cluster.run(1)
-  }
-  cluster.until(() => right.proposals.size > 0)
-  untilShards(cluster, 2)
-  cluster.until(() => sent.every(([asked, id]) => asked.results.has(id)))
-  t.strictSame(
-    sent.map(([asked, id]) => asked.results.get(id)!).filter(({ ok }) => !ok),
-    [],
+for (const leader of ['stays', 'steps down'])
+  t.test(
+    `Writes behind the freeze that never commit go to the merged shard: their leader ${leader}`,
+    async t => {
+      const { cluster, node } = started()
+      const right = cluster.leaderOf(3)!.state.groups.get(groupId(3))!
+      const isFrozen = (): boolean => right.machine.revisions.transactions.frozen === true
+      let freeze = Infinity
+      cluster.isLost = parcel => {
+        if (parcel.kind !== 'raft' || parcel.group !== right.id) return false
+        const { message } = parcel
+        if (message.kind === 'append') freeze = message.entries.findLast(isFreeze)?.index ?? freeze
+        return message.kind === 'appendReply' && message.prevIndex >= freeze
+      }
+      reply(cluster.ask(node, merge(2, 3)))
+      const sent: [MiniNode, number][] = []
+      while (!isFrozen()) {
+        for (const each of cluster.nodes) sent.push([each, each.request(put('y', '2'))])
+        cluster.run(1)
+      }
+      cluster.until(() => right.proposals.size > 0)
+      if (leader === 'steps down') {
+        // The left shard cannot commit the merge meanwhile.
+        cluster.isLost = parcel =>
+          parcel.kind === 'raft' &&
+          (parcel.group === right.id || (parcel.group === 2 && parcel.message.kind === 'append'))
+        cluster.until(() => right.ledTerm === 0)
+        cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === right.id
+      }
+      untilShards(cluster, 2)
+      cluster.until(() => sent.every(([asked, id]) => asked.results.has(id)))
+      t.strictSame(
+        sent.map(([asked, id]) => asked.results.get(id)!).filter(({ ok }) => !ok),
+        [],
+      )
+      t.match(reply(cluster.ask(node, get(pointRange(utf8('y'))))), {
+        op: { kvs: [{ version: sent.length }] },
+      })
+    },
   )
-  t.match(reply(cluster.ask(node, get(pointRange(utf8('y'))))), { op: { kvs: [{ version: sent.length }] } })
+
+t.test('A member that hears of the right shard a moment late needs no snapshot', async t => {
+  const { cluster } = started()
+  reshape(cluster, merge(1, 2), 2)
+  const leader = cluster.leaderOf(3)!
+  const late = cluster.nodes.find(node => node !== leader && node !== cluster.leaderOf(1))!
+  const { replica } = late.state.groups.get(groupId(3))!
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === 4 && parcel.message.to === replica
+  reply(cluster.ask(leader, split('s')))
+  cluster.until(() => cluster.nodes.every(node => startsAt(node).length === 3))
+  reply(cluster.ask(leader, merge(3, 4)))
+  cluster.until(() => late.state.groups.get(groupId(3))!.applying.lacksRightSince !== null)
+  cluster.isLost = () => false
+  untilShards(cluster, 2)
+  t.equal(valuesAt(late), 'a=1 k=1 x=1')
+  t.equal(late.state.counters.snapshotsInstalled, 0)
 })
 
 t.test('A transaction whose first shard is absorbed leaves no locks in the other', async t => {
