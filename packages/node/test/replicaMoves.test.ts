@@ -3,6 +3,7 @@ import { groupId, nodeId, pointRange, utf8, type KeyRange } from '@kvorum/model'
 import { encodeMetaCommand, placedShard, type MetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { get, pairs, put, reply } from './requests.js'
+import { seen, watch } from './watching.js'
 
 const id = (node: number) => nodeId(BigInt(node))
 const group = groupId(1)
@@ -74,6 +75,34 @@ t.test('a replica moves: copied, swapped, and its rows are gone where it was', a
   t.equal(at(cluster, 3).state.replicas.retired.get(group)?.phase, 'gone')
   t.same(at(cluster, 5).state.groups.get(group)!.raft!.config.voters, [1, 2, 5])
 })
+
+for (const leader of [1, 2, 5])
+  t.test(`a member whose replica was dropped serves before the move is over: ${leader} leads`, async t => {
+    const cluster = new MiniCluster({ nodes: 5, ranges: HALVES, replicas: 3, oracle: true })
+    const lead = (node: number): void => {
+      reply(cluster.ask(at(cluster, node), { kind: 'moveLeader', group, to: id(node) }))
+    }
+    cluster.until(() => [0, 1, 2].every(each => cluster.leaderOf(each) !== undefined))
+    lead(1)
+    const dropped = at(cluster, 3)
+    watch(dropped, 1)
+    reply(cluster.ask(dropped, put('alpha', '1')))
+    reply(meta(cluster, place([1, 2, 3], [1, 2, 5])))
+    cluster.until(() => !placeOf(dropped).settled)
+    // It never hears that the move is over.
+    cluster.isLost = parcel =>
+      parcel.kind === 'raft' &&
+      parcel.group === 0 &&
+      parcel.message.kind === 'append' &&
+      parcel.message.to === 3
+    cluster.until(() => placeOf(at(cluster, 5)).settled && placeOf(at(cluster, 5)).nodes.includes(id(5)))
+    lead(leader)
+    reply(cluster.ask(dropped, put('alpha', '2')))
+    t.match(get1(cluster, 3, 'alpha'), [/^alpha=2@/])
+    cluster.until(() => seen(dropped, 1).length >= 2)
+    t.match(seen(dropped, 1).join(), /^\d+ alpha=1,\d+ alpha=2$/)
+    t.ok(dropped.state.groups.has(group), 'the replica is still there')
+  })
 
 t.test('what fits in one chunk is sent once', async t => {
   const cluster = five()

@@ -26,10 +26,10 @@ export function isElsewhere(state: NodeState, group: GroupId): boolean {
   return meta !== null && placedShard(meta, group) !== undefined
 }
 
-/** What has no state here, and need not have one: it is not placed here, or still on its way. */
+/** What has no current state here, and need not have one: it is not placed here, or still on its way. */
 export function isReadElsewhere(state: NodeState, id: GroupId): boolean {
-  const machine = state.groups.get(id)?.machine
-  return (machine === undefined || machine.installing) && isElsewhere(state, id)
+  const group = state.groups.get(id)
+  return (group === undefined || group.machine.installing || group.isDropped) && isElsewhere(state, id)
 }
 
 /** One of several shards that should have a replica here. The split that makes it has not been applied here yet. */

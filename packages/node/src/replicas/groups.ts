@@ -28,6 +28,7 @@ export const emptyGroup = (
   replica,
   range,
   rangeLost: false,
+  isDropped: false,
   recovered,
   raft: null,
   machine: createGroupMachine(range === null ? 'meta' : 'shard'),

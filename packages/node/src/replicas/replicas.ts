@@ -28,6 +28,7 @@ import { afterNextSync } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { leaveWatchers, suspendWatchers } from '../watch/watchers.js'
 import { NO_KEYS, reclaimRange } from './claims.js'
+import { noticeDropped } from './dropped.js'
 import { leadershipLost } from './leadership.js'
 import type { Retired } from './replicaRecords.js'
 
@@ -54,6 +55,7 @@ export function tendReplicas(turn: Turn): void {
     const wanted = placed.nodes.includes(state.options.self)
     if (group === undefined && wanted) bring(turn, placed.group)
     else if (group !== undefined && !wanted && mayRetire(state, group, placed)) retire(turn, group)
+    else if (group !== undefined) noticeDropped(turn, group, wanted)
   }
 }
 

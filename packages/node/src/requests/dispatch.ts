@@ -161,8 +161,9 @@ export function forwardDropped(turn: Turn, id: number): void {
 /** Nothing came of sending it on: another node, if there is one that is not yet asked. */
 function takeBackFrom(turn: Turn, id: GroupId, call: Call): void {
   const group = turn.state.groups.get(id)
-  if (group !== undefined) takeBack(turn, group, call)
-  else notHere(turn, id, call)
+  if (group === undefined) notHere(turn, id, call)
+  else if (looksForLeader(turn, group, call)) placeElsewhere(turn, id, call)
+  else takeBack(turn, group, call)
 }
 
 export function cancelCall(turn: Turn, id: number): void {
@@ -297,7 +298,8 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
     return
   }
   const { request } = call
-  if (!hasKeysOf(group, request)) {
+  if (group.isDropped && looksForLeader(turn, group, call)) placeElsewhere(turn, group.id, call)
+  else if (!hasKeysOf(group, request)) {
     if (awaitsMerge(turn.state, group)) awaitLeader(turn, group, call)
     else callMoved(turn, group, call)
   } else if (request.kind === 'hashKv') hashForCall(turn, group, call, request.revision)
@@ -350,6 +352,12 @@ function awaitCheck(turn: Turn, group: Group, call: Call): void {
  * the data check: its snapshot may be waiting for a split that this node has to ask for.
  */
 const isFilling = ({ id, machine }: Group): boolean => id !== META_GROUP && machine.installing
+
+/** This replica can neither answer the call nor say who leads. A hash is always of the asked node's own rows. */
+function looksForLeader({ state }: Turn, group: Group, call: Call): boolean {
+  if (!isAsked(call) || call.request.kind === 'hashKv' || !isElsewhere(state, group.id)) return false
+  return group.isDropped || (isFilling(group) && leaderNode(group) === null)
+}
 
 function askFilled(turn: Turn, group: Group, call: Call): void {
   if (leaderNode(group) === null && isElsewhere(turn.state, group.id)) placeElsewhere(turn, group.id, call)

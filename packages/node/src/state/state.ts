@@ -215,6 +215,8 @@ export interface Group {
   range: KeyRange | null
   /** Its rows could not be loaded, so it is unknown which keys they are of: see replicas/claims.ts. */
   rangeLost: boolean
+  /** It is wanted elsewhere and hears no leader, so other nodes answer for it: see replicas/dropped.ts. */
+  isDropped: boolean
   /** What the log remembered; raft is made of it once the state machine has been loaded. */
   recovered: RecoveredGroup | null
   raft: Raft | null

@@ -51,7 +51,7 @@ const mayAskFor = ({ state }: Turn, id: GroupId): boolean =>
 
 function isServable({ state }: Turn, id: GroupId): boolean {
   const group = state.groups.get(id)
-  if (group === undefined || !state.hub.shards.has(id)) return false
+  if (group === undefined || group.isDropped || !state.hub.shards.has(id)) return false
   return !isUnchecked(group) && shardOfGroup(group) !== null && !group.machine.installing
 }
 

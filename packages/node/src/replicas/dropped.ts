@@ -1,0 +1,23 @@
+import { takeReads } from '../reads/reads.js'
+import { leads } from '../state/membership.js'
+import type { Group, Turn } from '../state/state.js'
+import { isOracleMode } from '../watch/leaveDense.js'
+import { restartMerged } from '../watch/merged.js'
+
+/** In heartbeats. Being wrong only sends requests a longer way. */
+const SILENCE_MAX = 3
+
+/**
+ * A leader stops talking to a replica that it removes, and does not tell it. The replica is deleted only when the whole move is
+ * over, which can take as long as another snapshot. Until then, requests and watches must not wait for it. Part of the duties.
+ */
+export function noticeDropped(turn: Turn, group: Group, isWanted: boolean): void {
+  const wasDropped = group.isDropped
+  group.isDropped = !isWanted && isOracleMode(group) && hearsNoLeader(turn, group)
+  if (wasDropped || !group.isDropped) return
+  turn.routing.push(...takeReads(group))
+  restartMerged(turn, group)
+}
+
+const hearsNoLeader = ({ state, now }: Turn, group: Group): boolean =>
+  group.raft !== null && !leads(group) && now - group.raft.contactAt > SILENCE_MAX * state.options.heartbeatMs
