@@ -23,7 +23,7 @@ export {
   overlaySnapshot,
   type OverlaySnapshot,
 } from './rows/overlay.js'
-export { GROUP_ROW_KINDS, ROW_TABLES, userKeyOf } from './rows/rowKeys.js'
+export { GROUP_ROW_KINDS, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
 export { runStep, type Step } from './rows/step.js'
 export type { Prefetched } from './rows/view.js'
 

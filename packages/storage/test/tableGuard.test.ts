@@ -1,17 +1,15 @@
-import { createHash } from 'node:crypto'
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StoreNeed, StoreScan, StoreWrite } from '@kvorum/model'
 import { findDamagedTable, isMarkedDamaged, LevelEngine, type LevelOptions } from '@kvorum/storage'
 import t, { type Test } from 'tap'
+import { liveTables } from '#src/level/manifest.js'
+import { noise } from './churn.js'
 
 const ROWS = 600
 const MINUTE = 60_000
 
-/** Bytes that cannot be compressed, so that LevelDB finds nothing wrong with changed ones. */
-const noise = (seed: string, outputLength: number): Buffer =>
-  createHash('shake128', { outputLength }).update(seed).digest()
-
+/** Noise cannot be compressed, so LevelDB finds nothing wrong with changed bytes. */
 const keyOf = (row: number): Buffer => Buffer.concat([Buffer.of(row >> 8, row), noise(`key ${row}`, 30)])
 const valueOf = (row: number, version: number): Buffer => noise(`${row} ${version}`, 100)
 const rowsOf = (version: number): StoreWrite[] =>
@@ -143,6 +141,21 @@ t.test('damage that LevelDB has copied into a new table is not served, nor forgo
   await engine.close()
   t.equal(await findDamagedTable(store.location), null, 'the checksums of the new tables are good')
   t.ok(isMarkedDamaged(store.location))
+})
+
+t.test('a table that only a long view still reads is guarded, too', async t => {
+  const store = await storeWithTwoTables(t)
+  const engine = await store.open({ writeBufferBytes: 64 * 1024 })
+  const view = engine.openView()
+  const isLive = async (): Promise<boolean> =>
+    [...(await liveTables(store.location)).values()].some(({ name }) => store.newest.endsWith(name))
+  while (await isLive()) await engine.batch(rowsOf(3), { sync: false })
+  store.wait()
+  t.same((await engine.fetch(get(300), view)).values, [valueOf(300, 2)])
+  hideRow(store, 300)
+  store.wait()
+  await t.rejects(engine.fetch(get(300), view), DAMAGE)
+  await engine.close()
 })
 
 t.test('such damage is also found if nobody reads before the store is closed', async t => {

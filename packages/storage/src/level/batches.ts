@@ -5,6 +5,8 @@ interface WriteOptions {
   readonly sync: boolean
 }
 
+type NoteRow = (write: StoreWrite) => void
+
 /** A chained batch of classic-level. */
 export interface Batch {
   put(key: Uint8Array, value: Uint8Array): unknown
@@ -42,15 +44,18 @@ export const KEPT_BYTES_MAX = 8 * 1024 * 1024
  */
 export class Batches {
   readonly #create: () => Batch
+  readonly #note: NoteRow
   #kept: RawBatch | null = null
 
-  constructor(create: () => Batch) {
+  /** `note` is told of every row before LevelDB has it. */
+  constructor(create: () => Batch, note: NoteRow = () => undefined) {
+    this.#note = note
     this.#create = create
   }
 
   /** `first` goes before the others. Returns whether anything was written: `first` alone is written only to sync. */
   async write(first: StoreWrite, writes: Iterable<StoreWrite>, { sync }: WriteOptions): Promise<boolean> {
-    const filling = new Filling(this.#kept ?? this.#create())
+    const filling = new Filling(this.#kept ?? this.#create(), this.#note)
     const { batch, raw } = filling
     this.#kept = null
     filling.add(first)
@@ -71,10 +76,12 @@ export class Batches {
 class Filling {
   readonly batch: Batch
   readonly raw: RawBatch | null
+  readonly #note: NoteRow
   rows = 0
   bytes = 0
 
-  constructor(batch: Batch) {
+  constructor(batch: Batch, note: NoteRow) {
+    this.#note = note
     this.batch = batch
     this.raw = isRaw(batch) ? batch : null
   }
@@ -89,8 +96,10 @@ class Filling {
     return true
   }
 
-  add({ key, value }: StoreWrite): void {
+  add(write: StoreWrite): void {
+    const { key, value } = write
     const { batch, raw } = this
+    this.#note(write)
     this.rows++
     this.bytes += key.length + (value?.length ?? 0)
     if (raw === null) {

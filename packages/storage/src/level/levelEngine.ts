@@ -6,16 +6,12 @@ import { Batches } from './batches.js'
 import { cutBack, type CutBatches } from './cutBack.js'
 import { LevelLogs } from './levelLogs.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
-import { readPages, type Database, type Snapshot } from './page.js'
+import { Moments, type Moment } from './moments.js'
+import type { Database } from './page.js'
+import { rewriteOf, splitKeys } from './splitKeys.js'
 import { TableGuard } from './tableGuard.js'
 import { cutTornManifest } from './tornManifest.js'
-
-/** LevelDB lets nobody begin to read from a snapshot that is being closed; so it is closed after its last reader. */
-interface View {
-  readonly snapshot: Snapshot
-  readers: number
-  closed: boolean
-}
+import { WriteBuffer } from './writeBuffer.js'
 
 export interface LevelOptions {
   /** Bytes of uncompressed blocks kept for reading. */
@@ -57,24 +53,35 @@ export class LevelEngine implements StateEngine {
   readonly #batches: Batches
   readonly #logs: LevelLogs
   readonly #guard: TableGuard
+  readonly #moments: Moments
+  readonly #buffer: WriteBuffer
   /** The first write of every batch. */
   #mark: Uint8Array
-  readonly #views = new Map<ViewId, View>()
+  readonly #views = new Map<ViewId, Moment>()
   #lastView = 0
   /** Batches one after the other: two at once could be written in any order. */
   #writes: Promise<void> = Promise.resolve()
   #failure: EngineError | null = null
   #closed = false
-  /** Fetches and closing snapshots. */
-  readonly #working = new Set<Promise<unknown>>()
 
-  private constructor(db: Database, logs: LevelLogs, guard: TableGuard, found: FoundStore) {
+  private constructor(
+    location: string,
+    db: Database,
+    guard: TableGuard,
+    bufferBytes: number,
+    found: FoundStore,
+  ) {
     this.#guard = guard
-    this.#logs = logs
+    this.#logs = new LevelLogs(location)
     this.#db = db
-    this.#batches = new Batches(() => db.batch())
+    this.#moments = new Moments(db, guard)
+    this.#buffer = new WriteBuffer(bufferBytes)
+    this.#batches = new Batches(
+      () => db.batch(),
+      write => this.#buffer.add(write),
+    )
     this.found = found
-    this.#mark = encodeMark({ opens: false, start: found.lastStart ?? 0 })
+    this.#mark = encodeMark({ opens: true, start: found.lastStart ?? 0 })
   }
 
   static async open(location: string, options: Partial<LevelOptions> = {}): Promise<LevelEngine> {
@@ -107,13 +114,15 @@ export class LevelEngine implements StateEngine {
     cut: CutBatches | null,
     guard: TableGuard,
   ): Promise<LevelEngine> {
+    const split = await splitKeys(location)
+    const bufferBytes = Math.round(writeBufferBytes * (1 - Math.random() * (1 - WRITE_BUFFER_SHARE_MIN)))
     const db: Database = new ClassicLevel<Uint8Array, Uint8Array>(location, {
       keyEncoding: 'view',
       valueEncoding: 'view',
       blockSize: BLOCK_BYTES,
       maxOpenFiles: OPEN_TABLES_MAX,
       cacheSize: cacheBytes,
-      writeBufferSize: Math.round(writeBufferBytes * (1 - Math.random() * (1 - WRITE_BUFFER_SHARE_MIN))),
+      writeBufferSize: bufferBytes,
     })
     await db.open()
     try {
@@ -121,15 +130,24 @@ export class LevelEngine implements StateEngine {
       guard.verifyNow([MARK_KEY])
       const mark = await db.get(MARK_KEY)
       const lastStart = mark === undefined ? null : (decodeMark(mark)?.start ?? null)
-      await db
-        .batch()
-        .put(MARK_KEY, encodeMark({ opens: true, start: lastStart ?? 0 }))
-        .write({ sync: true })
-      const logs = new LevelLogs(location)
-      await logs.sync()
-      return new LevelEngine(db, logs, guard, { cut, lastStart })
+      const engine = new LevelEngine(location, db, guard, bufferBytes, { cut, lastStart })
+      await engine.#writeFirst(split)
+      return engine
     } catch (error) {
       await db.close()
+      throw error
+    }
+  }
+
+  async #writeFirst(split: readonly Uint8Array[]): Promise<void> {
+    try {
+      await this.#write([], true)
+      this.#mark = encodeMark({ opens: false, start: this.found.lastStart ?? 0 })
+      for (const key of split)
+        await this.#write([await rewriteOf(key, need => this.#fetchPresent(need))], false)
+      if (split.length > 0) await this.#write([], true)
+    } catch (error) {
+      await this.#logs.close()
       throw error
     }
   }
@@ -155,26 +173,28 @@ export class LevelEngine implements StateEngine {
 
   async #write(writes: Iterable<StoreWrite>, sync: boolean): Promise<void> {
     this.#guard.prepare()
+    if (this.#buffer.mayBeFull) await this.#moments.endOldSnapshots()
     const isWritten = await this.#batches.write({ key: MARK_KEY, value: this.#mark }, writes, { sync })
-    if (isWritten) await (sync ? this.#logs.sync() : this.#logs.look())
+    if (!isWritten) return
+    this.#moments.batchEnded()
+    const logs = await (sync ? this.#logs.sync() : this.#logs.look())
+    this.#buffer.written(logs.at(-1)!)
   }
 
-  fetch(need: StoreNeed, view?: ViewId): Promise<StoreAnswer> {
-    // The moment is now: the snapshot is taken before anything is waited for.
-    let from: View
+  async fetch(need: StoreNeed, view?: ViewId): Promise<StoreAnswer> {
     try {
       this.#assertOpen()
-      from = view === undefined ? newView(this.#db.snapshot(), true) : this.#viewOf(view)
+      return await (view === undefined ? this.#fetchPresent(need) : this.#viewOf(view).fetch(need))
     } catch (error) {
-      return Promise.reject(ioError('read', error))
+      throw ioError('read', error)
     }
-    from.readers++
-    const done = this.#answer(need, from.snapshot).finally(() => {
-      from.readers--
-      if (from.closed && from.readers === 0) this.#work(from.snapshot.close())
-    })
-    this.#work(done)
-    return done
+  }
+
+  #fetchPresent(need: StoreNeed): Promise<StoreAnswer> {
+    const moment = this.#moments.holdPresent()
+    const answer = moment.fetch(need)
+    moment.release()
+    return answer
   }
 
   fetchNow(need: StoreNeed): StoreAnswer | null {
@@ -191,16 +211,13 @@ export class LevelEngine implements StateEngine {
   openView(): ViewId {
     this.#assertOpen()
     const view = ++this.#lastView
-    this.#views.set(view, newView(this.#db.snapshot(), false))
+    this.#views.set(view, this.#moments.holdPresent())
     return view
   }
 
   closeView(view: ViewId): void {
-    const found = this.#views.get(view)
-    if (found === undefined) return
+    this.#views.get(view)?.release()
     this.#views.delete(view)
-    found.closed = true
-    if (found.readers === 0) this.#work(found.snapshot.close())
   }
 
   async approximateBytes(range: KeyRange): Promise<number> {
@@ -217,7 +234,7 @@ export class LevelEngine implements StateEngine {
     await this.#writes
     this.#closed = true
     for (const view of this.#views.keys()) this.closeView(view)
-    while (this.#working.size > 0) await Promise.allSettled(this.#working)
+    await this.#moments.close()
     await this.#logs.close()
     try {
       await this.#db.close()
@@ -226,27 +243,7 @@ export class LevelEngine implements StateEngine {
     }
   }
 
-  /** Whoever closes waits for it; nobody else does. */
-  #work(promise: Promise<unknown>): void {
-    const settled: Promise<unknown> = promise
-      .catch(() => undefined)
-      .finally(() => this.#working.delete(settled))
-    this.#working.add(settled)
-  }
-
-  async #answer(need: StoreNeed, snapshot: Snapshot): Promise<StoreAnswer> {
-    try {
-      this.#guard.prepare()
-      const values = need.gets.length === 0 ? [] : await this.#db.getMany([...need.gets], { snapshot })
-      const { pages, ran } = await readPages(this.#db, need.scans, snapshot)
-      await this.#guard.verify({ gets: need.gets, scans: ran.scans }, ran.pages)
-      return { values: values.map(value => value ?? null), pages }
-    } catch (error) {
-      throw ioError('read', error)
-    }
-  }
-
-  #viewOf(view: ViewId): View {
+  #viewOf(view: ViewId): Moment {
     const found = this.#views.get(view)
     if (found === undefined) throw new EngineError('closed', `View ${view} is not open.`)
     return found
@@ -256,8 +253,6 @@ export class LevelEngine implements StateEngine {
     if (this.#closed) throw new EngineError('closed', 'The state store is closed.')
   }
 }
-
-const newView = (snapshot: Snapshot, closed: boolean): View => ({ snapshot, readers: 0, closed })
 
 const reasonOf = (error: unknown): string => {
   if (!(error instanceof Error)) return 'unknown error'

@@ -34,7 +34,8 @@ export class LevelLogs {
     return numbers
   }
 
-  async sync(): Promise<void> {
+  /** Looks, too. */
+  async sync(): Promise<readonly number[]> {
     const numbers = await this.look()
     const newest = numbers.at(-1)
     for (const [number, handle] of this.#handles) {
@@ -46,6 +47,7 @@ export class LevelLogs {
     }
     for (const number of this.#done) if (!numbers.includes(number)) this.#done.delete(number)
     await syncDirectory(this.#location)
+    return numbers
   }
 
   async close(): Promise<void> {

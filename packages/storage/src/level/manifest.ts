@@ -8,6 +8,7 @@ import { untagged, type KeyString } from './tableFormat.js'
 /** What LevelDB's manifest, the list of changes to its files, says about a table. */
 export interface ListedTable {
   readonly name: string
+  readonly level: number
   readonly size: number
   readonly first: KeyString
   readonly last: KeyString
@@ -25,6 +26,15 @@ export async function liveTables(location: string): Promise<ReadonlyMap<number, 
   return tables
 }
 
+/** The tables that each change has added, by level and key. The first change lists all that the store had when it was opened. */
+export async function listedTables(location: string): Promise<ListedTable[][]> {
+  return (await manifestChanges(location)).map(fields => {
+    const added = new Map<number, ListedTable>()
+    updateTables(added, fields)
+    return [...added.values()]
+  })
+}
+
 export function updateTables(tables: Map<number, ListedTable>, fields: Iterable<Field>): void {
   for (const { field, numbers, texts } of fields) {
     if (field === TABLE_REMOVED) tables.delete(numbers[1]!)
@@ -32,6 +42,7 @@ export function updateTables(tables: Map<number, ListedTable>, fields: Iterable<
     const name = `${String(numbers[1]).padStart(6, '0')}.ldb`
     tables.set(numbers[1]!, {
       name,
+      level: numbers[0]!,
       size: numbers[2]!,
       first: untagged(texts[0]!),
       last: untagged(texts[1]!),
@@ -39,12 +50,14 @@ export function updateTables(tables: Map<number, ListedTable>, fields: Iterable<
   }
 }
 
-/** Of all its changes, in their order; none where it cannot be read. */
-async function manifestFields(location: string): Promise<Field[]> {
+const manifestFields = async (location: string): Promise<Field[]> => (await manifestChanges(location)).flat()
+
+/** In their order; none where it cannot be read. */
+async function manifestChanges(location: string): Promise<Field[][]> {
   const found = await readManifest(location)
   if (found === null) return []
   try {
-    return [...levelRecords(found.manifest)].flatMap(({ payload }) => [...fieldsIn(payload)])
+    return [...levelRecords(found.manifest)].map(({ payload }) => [...fieldsIn(payload)])
   } catch (error) {
     if (error instanceof MalformedError) return []
     throw error

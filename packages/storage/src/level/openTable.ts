@@ -42,6 +42,7 @@ export class OpenTable implements TableBytes {
   readonly #name: string
   readonly #writtenAt: Millis
   #file: number | null
+  #holders = 1
   #indexesVerifiedAt: Millis = -Infinity
   /** Both are empty until the index is first needed. */
   #blocks: readonly DataBlock[] = []
@@ -85,7 +86,13 @@ export class OpenTable implements TableBytes {
     return bytes.subarray(0, readSync(this.#file!, bytes, 0, length, start))
   }
 
+  /** It stays open until `close` has been called once more. */
+  hold(): void {
+    this.#holders++
+  }
+
   close(): void {
+    if (--this.#holders > 0) return
     if (this.#file !== null) closeSync(this.#file)
     this.#file = null
   }

@@ -6,10 +6,11 @@ import { nearGroups, readNear, type ReadPage } from './nearScans.js'
 /** `level` exports the same class; its types leave out approximateSize, so it is imported from where it lives. */
 export type Database = ClassicLevel<Uint8Array, Uint8Array>
 export type Snapshot = ReturnType<Database['snapshot']>
+export type Item = readonly [key: Uint8Array, value: Uint8Array]
 
 /** Rows read from LevelDB at a time, and the bytes it may gather for them. */
 const READ_ROWS_MAX = 1_024
-const READ_BYTES_MAX = 256 * 1024
+export const READ_BYTES_MAX = 256 * 1024
 
 /** Scans that are open at a time. One after the other, each would wait for the event loop several times. */
 const SCANS_AT_ONCE = 32
@@ -22,14 +23,10 @@ export interface Pages {
 }
 
 /** Ends only when none of its scans is open any more, also where one has failed. */
-export async function readPages(
-  db: Database,
-  scans: readonly StoreScan[],
-  snapshot: Snapshot,
-): Promise<Pages> {
+export async function readPages(scans: readonly StoreScan[], readOne: ReadPage): Promise<Pages> {
   const ran: Pages['ran'] = { scans: [], pages: [] }
   const read: ReadPage = async scan => {
-    const page = await readPage(db, scan, snapshot)
+    const page = await readOne(scan)
     ran.scans.push(scan)
     ran.pages.push(page)
     return page
@@ -52,8 +49,7 @@ export async function readPages(
 }
 
 /** Rejects if LevelDB has stepped over damage on its way. */
-async function readPage(db: Database, scan: StoreScan, snapshot: Snapshot): Promise<StorePage> {
-  assert(scan.rowsMax > 0, () => 'a page must have room for at least one row')
+export async function readPage(db: Database, scan: StoreScan, snapshot: Snapshot): Promise<StorePage> {
   const { gte, lt, reverse, values } = scan
   const stop = new AbortController()
   const cursor = db.iterator({
@@ -65,24 +61,32 @@ async function readPage(db: Database, scan: StoreScan, snapshot: Snapshot): Prom
     signal: stop.signal,
     highWaterMarkBytes: READ_BYTES_MAX,
   })
-  const rows: StoreRow[] = []
-  const fill = { rows: 0, bytes: 0 }
   try {
-    for (;;) {
-      // One row beyond the page tells whether there is more.
-      const items = await cursor.nextv(Math.min(scan.rowsMax + 1 - rows.length, READ_ROWS_MAX))
-      if (items.length === 0) return { rows, more: false }
-      for (const [key, found] of items) {
-        const value = values ? found : EMPTY
-        if (!takesRow(fill, scan, key.length + value.length)) {
-          await endEarly(cursor, stop)
-          return { rows, more: true }
-        }
-        rows.push({ key, value })
-      }
-    }
+    const page = await fillPage(scan, rowsMax => cursor.nextv(rowsMax))
+    if (page.more) await endEarly(cursor, stop)
+    return page
   } finally {
     await cursor.close()
+  }
+}
+
+/** `next` gives the next rows of the scan, and none at its end. */
+export async function fillPage(
+  scan: StoreScan,
+  next: (rowsMax: number) => Promise<readonly Item[]>,
+): Promise<StorePage> {
+  assert(scan.rowsMax > 0, () => 'a page must have room for at least one row')
+  const rows: StoreRow[] = []
+  const fill = { rows: 0, bytes: 0 }
+  for (;;) {
+    // One row beyond the page tells whether there is more.
+    const items = await next(Math.min(scan.rowsMax + 1 - rows.length, READ_ROWS_MAX))
+    if (items.length === 0) return { rows, more: false }
+    for (const [key, found] of items) {
+      const value = scan.values ? found : EMPTY
+      if (!takesRow(fill, scan, key.length + value.length)) return { rows, more: true }
+      rows.push({ key, value })
+    }
   }
 }
 

@@ -11,6 +11,15 @@ import { SLICE_BLOCKS } from './tableFormat.js'
 /** Far less than a new table is trusted, so that each is known before it has to be verified. */
 const LOOK_EVERY_MS = 1_000
 
+/** Tables in lists that are sorted and do not overlap. */
+type Runs = readonly (readonly OpenTable[])[]
+
+/** The tables of one moment, for iterators that go on reading them after LevelDB has merged them. */
+export interface HeldTables {
+  readonly runs: Runs
+  release(): void
+}
+
 /**
  * Verifies the checksums that LevelDB does not: before an answer is given, those of all blocks that could hold its rows.
  *
@@ -25,8 +34,8 @@ export class TableGuard {
   #timer: NodeJS.Timeout | undefined
   readonly #live = new Map<number, OpenTable>()
   readonly #removed = new Set<OpenTable>()
-  /** The live and the removed ones, in lists that are sorted and do not overlap. */
-  #runs: readonly (readonly OpenTable[])[] = []
+  /** The live and the removed ones. */
+  #runs: Runs = []
   #lookedAt: Millis = -Infinity
   /** The manifest has changes that `#live` has not. */
   #isBehind = false
@@ -57,13 +66,22 @@ export class TableGuard {
     return now
   }
 
+  /** To be called right after the iterators are made. */
+  hold(): HeldTables {
+    this.#lookIfPossible()
+    const runs = this.#runs
+    const tables = runs.flat()
+    for (const table of tables) table.hold()
+    return { runs, release: () => tables.forEach(table => table.close()) }
+  }
+
   /** For a few keys, at once. Throws. */
   verifyNow(keys: readonly Uint8Array[]): void {
     const now = this.prepare()
     if (this.#runs.length === 0) return
     try {
       const due: Due[] = []
-      for (const key of keys) this.#findDue(spanOfKey(key), now, due)
+      for (const key of keys) findDue(this.#runs, spanOfKey(key), now, due)
       for (const { table, block } of due) table.verify(block, now)
     } catch (error) {
       throw this.#remember(error)
@@ -71,13 +89,14 @@ export class TableGuard {
   }
 
   /** After LevelDB has answered `need` with these pages. */
-  async verify({ gets, scans }: StoreNeed, pages: readonly StorePage[]): Promise<void> {
+  async verify({ gets, scans }: StoreNeed, pages: readonly StorePage[], held?: HeldTables): Promise<void> {
     const now = this.prepare()
-    if (this.#runs.length === 0) return
+    const runs = held?.runs ?? this.#runs
+    if (runs.length === 0) return
     try {
       const due: Due[] = []
-      for (const key of gets) this.#findDue(spanOfKey(key), now, due)
-      for (const [at, scan] of scans.entries()) this.#findDue(spanOfPage(scan, pages[at]!), now, due)
+      for (const key of gets) findDue(runs, spanOfKey(key), now, due)
+      for (const [at, scan] of scans.entries()) findDue(runs, spanOfPage(scan, pages[at]!), now, due)
       if (due.length > 0) await verifyInSlices(due, now)
     } catch (error) {
       throw this.#remember(error)
@@ -93,17 +112,6 @@ export class TableGuard {
     await this.#clearing
     for (const table of [...this.#live.values(), ...this.#removed]) table.close()
     this.#manifest?.close()
-  }
-
-  #findDue(span: Span, now: Millis, due: Due[]): void {
-    const { from, to, margin } = span
-    for (const run of this.#runs) {
-      const first = firstWhere(run, ({ last }) => last >= from)
-      let end = first
-      while (end < run.length && run[end]!.first <= to) end++
-      end = Math.min(end + margin, run.length)
-      for (let at = Math.max(0, first - margin); at < end; at++) run[at]!.findDue(span, now, due)
-    }
   }
 
   #lookIfPossible(): void {
@@ -183,6 +191,17 @@ export class TableGuard {
       // Whoever uses the store next is told of the damage, and tries again.
     }
     return error
+  }
+}
+
+function findDue(runs: Runs, span: Span, now: Millis, due: Due[]): void {
+  const { from, to, margin } = span
+  for (const run of runs) {
+    const first = firstWhere(run, ({ last }) => last >= from)
+    let end = first
+    while (end < run.length && run[end]!.first <= to) end++
+    end = Math.min(end + margin, run.length)
+    for (let at = Math.max(0, first - margin); at < end; at++) run[at]!.findDue(span, now, due)
   }
 }
 

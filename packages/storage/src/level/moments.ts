@@ -1,0 +1,123 @@
+import type { StoreAnswer, StoreNeed } from '@kvorum/model'
+import { readPage, readPages, type Database, type Snapshot } from './page.js'
+import { PinnedReader } from './pinnedReader.js'
+import type { HeldTables, TableGuard } from './tableGuard.js'
+
+/**
+ * The states of the store that somebody reads. All who begin between the ends of two batches share one.
+ *
+ * A snapshot of LevelDB must be gone before later writes become a table. For a snapshot, a merge keeps several versions of a key,
+ * and may end a table between them. LevelDB 1.20 can then move the newer version down a level without the older one: gets find
+ * the old value, and a deleted row can come back. So a moment that lasts that long is pinned by iterators instead.
+ */
+export class Moments {
+  readonly #db: Database
+  readonly #guard: TableGuard
+  readonly #open = new Set<Moment>()
+  #present: Moment | null = null
+
+  constructor(db: Database, guard: TableGuard) {
+    this.#db = db
+    this.#guard = guard
+  }
+
+  /** Has every batch that has ended. The caller releases it. */
+  holdPresent(): Moment {
+    if (this.#present?.isHeld === true) return this.#present.hold()
+    const moment: Moment = new Moment(this.#db, this.#guard, () => this.#open.delete(moment))
+    this.#open.add(moment)
+    this.#present = moment
+    return moment.hold()
+  }
+
+  batchEnded(): void {
+    this.#present = null
+  }
+
+  /** Between two batches. Afterwards LevelDB has no snapshot that lacks a write. */
+  async endOldSnapshots(): Promise<void> {
+    const old = [...this.#open].filter(moment => moment !== this.#present)
+    await Promise.all(old.map(moment => moment.endSnapshot()))
+  }
+
+  /** Waits for the fetches under way. All moments must have been released. */
+  async close(): Promise<void> {
+    await Promise.allSettled([...this.#open].map(moment => moment.close()))
+  }
+}
+
+export class Moment {
+  readonly #db: Database
+  readonly #guard: TableGuard
+  readonly #closed: () => void
+  readonly #snapshot: Snapshot
+  readonly #fetches = new Set<Promise<StoreAnswer>>()
+  #pinned: { readonly reader: PinnedReader; readonly tables: HeldTables } | null = null
+  #holders = 0
+  #snapshotEnd: Promise<void> | null = null
+  #end: Promise<void> | null = null
+
+  constructor(db: Database, guard: TableGuard, closed: () => void) {
+    this.#db = db
+    this.#guard = guard
+    this.#closed = closed
+    this.#snapshot = db.snapshot()
+  }
+
+  get isHeld(): boolean {
+    return this.#holders > 0
+  }
+
+  hold(): this {
+    this.#holders++
+    return this
+  }
+
+  /** Fetches under way finish. */
+  release(): void {
+    if (--this.#holders === 0) this.close().catch(() => undefined)
+  }
+
+  /** Only while it is held. */
+  async fetch(need: StoreNeed): Promise<StoreAnswer> {
+    const answer = this.#answer(need)
+    this.#fetches.add(answer)
+    try {
+      return await answer
+    } finally {
+      this.#fetches.delete(answer)
+    }
+  }
+
+  endSnapshot(): Promise<void> {
+    if (this.#snapshotEnd !== null) return this.#snapshotEnd
+    if (this.isHeld)
+      this.#pinned = { reader: new PinnedReader(this.#db, this.#snapshot), tables: this.#guard.hold() }
+    return (this.#snapshotEnd = Promise.allSettled(this.#fetches).then(() => this.#snapshot.close()))
+  }
+
+  close(): Promise<void> {
+    return (this.#end ??= this.#close().finally(this.#closed))
+  }
+
+  async #close(): Promise<void> {
+    await this.endSnapshot()
+    if (this.#pinned === null) return
+    await Promise.allSettled(this.#fetches)
+    this.#pinned.tables.release()
+    await this.#pinned.reader.close()
+  }
+
+  async #answer({ gets, scans }: StoreNeed): Promise<StoreAnswer> {
+    const [db, snapshot, pinned] = [this.#db, this.#snapshot, this.#pinned]
+    this.#guard.prepare()
+    const values =
+      gets.length === 0 ? [] : await (pinned?.reader.get(gets) ?? db.getMany([...gets], { snapshot }))
+    const { pages, ran } = await readPages(
+      scans,
+      scan => pinned?.reader.readPage(scan) ?? readPage(db, scan, snapshot),
+    )
+    await this.#guard.verify({ gets, scans: ran.scans }, ran.pages, pinned?.tables)
+    return { values: values.map(value => value ?? null), pages }
+  }
+}
