@@ -1,5 +1,6 @@
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
+import { TABLES } from '@kvorum/machine'
 import type { StoreNeed, StoreScan, StoreWrite } from '@kvorum/model'
 import { findDamagedTable, isMarkedDamaged, LevelEngine, type LevelOptions } from '@kvorum/storage'
 import t, { type Test } from 'tap'
@@ -32,11 +33,11 @@ interface Store {
   wait(): void
 }
 
-async function storeWithTwoTables(t: Test): Promise<Store> {
+async function storeWithTwoTables(t: Test, rows = rowsOf): Promise<Store> {
   const location = t.testdir()
   let now = 0
   const open: Store['open'] = options => LevelEngine.open(location, { clock: () => now, ...options })
-  for (const writes of [rowsOf(1), rowsOf(2), []]) {
+  for (const writes of [rows(1), rows(2), []]) {
     const engine = await open()
     await engine.batch(writes, { sync: false })
     await engine.close()
@@ -142,6 +143,31 @@ t.test('damage that LevelDB has copied into a new table is not served, nor forgo
   t.equal(await findDamagedTable(store.location), null, 'the checksums of the new tables are good')
   t.ok(isMarkedDamaged(store.location))
 })
+
+/** Gets of these do not go through LevelDB. */
+const currentRows = (version: number): StoreWrite[] =>
+  rowsOf(version).map(({ key, value }) => ({ key: Buffer.concat([Buffer.of(TABLES.current), key]), value }))
+
+const ROTS: Record<string, (store: Store, engine: LevelEngine) => unknown> = {
+  'its key': store => hideRow(store, 300),
+  'the filter': ({ newest }) => flip(newest, statSync(newest).size - 800),
+  'the index': ({ newest }) => flip(newest, statSync(newest).size - 60),
+  'a table that is then merged': (store, engine) => {
+    hideRow(store, 300)
+    return mergeNewest(store, engine)
+  },
+}
+
+for (const [where, rot] of Object.entries(ROTS))
+  t.test(`a current row is not read after rot in ${where}`, async t => {
+    const store = await storeWithTwoTables(t, currentRows)
+    const engine = await store.open({ writeBufferBytes: 64 * 1024 })
+    await rot(store, engine)
+    store.wait()
+    t.throws(() => engine.fetchNow({ gets: [currentRows(2)[300]!.key], scans: [] }), DAMAGE)
+    t.ok(isMarkedDamaged(store.location))
+    await engine.close()
+  })
 
 t.test('a table that only a long view still reads is guarded, too', async t => {
   const store = await storeWithTwoTables(t)

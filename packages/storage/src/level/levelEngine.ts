@@ -10,6 +10,7 @@ import { Moments, type Moment } from './moments.js'
 import type { Database } from './page.js'
 import { rewriteOf, splitKeys } from './splitKeys.js'
 import { TableGuard } from './tableGuard.js'
+import { completed, TableReader, unanswered } from './tableReader.js'
 import { cutTornManifest } from './tornManifest.js'
 import { WriteBuffer } from './writeBuffer.js'
 
@@ -54,6 +55,7 @@ export class LevelEngine implements StateEngine {
   readonly #logs: LevelLogs
   readonly #guard: TableGuard
   readonly #moments: Moments
+  readonly #reader: TableReader
   readonly #buffer: WriteBuffer
   /** The first write of every batch. */
   #mark: Uint8Array
@@ -75,10 +77,14 @@ export class LevelEngine implements StateEngine {
     this.#logs = new LevelLogs(location)
     this.#db = db
     this.#moments = new Moments(db, guard)
+    this.#reader = new TableReader(guard)
     this.#buffer = new WriteBuffer(bufferBytes)
     this.#batches = new Batches(
       () => db.batch(),
-      write => this.#buffer.add(write),
+      write => {
+        this.#buffer.add(write)
+        this.#reader.add(write.key)
+      },
     )
     this.found = found
     this.#mark = encodeMark({ opens: true, start: found.lastStart ?? 0 })
@@ -179,6 +185,7 @@ export class LevelEngine implements StateEngine {
     this.#moments.batchEnded()
     const logs = await (sync ? this.#logs.sync() : this.#logs.look())
     this.#buffer.written(logs.at(-1)!)
+    this.#reader.written(logs.at(-1)!)
   }
 
   async fetch(need: StoreNeed, view?: ViewId): Promise<StoreAnswer> {
@@ -192,7 +199,7 @@ export class LevelEngine implements StateEngine {
 
   #fetchPresent(need: StoreNeed): Promise<StoreAnswer> {
     const moment = this.#moments.holdPresent()
-    const answer = moment.fetch(need)
+    const answer = moment.fetch(need, this.#reader)
     moment.release()
     return answer
   }
@@ -201,8 +208,11 @@ export class LevelEngine implements StateEngine {
     if (need.scans.length > 0 || need.gets.length > GETS_NOW_MAX) return null
     this.#assertOpen()
     try {
-      this.#guard.verifyNow(need.gets)
-      return { values: need.gets.map(key => this.#db.getSync(key) ?? null), pages: [] }
+      const known = this.#reader.getNow(need.gets)
+      const gets = unanswered(need.gets, known)
+      this.#guard.verifyNow(gets)
+      const rest = gets.map(key => this.#db.getSync(key) ?? null)
+      return { values: completed(known, rest), pages: [] }
     } catch (error) {
       throw ioError('read', error)
     }

@@ -16,8 +16,11 @@ export interface ListedTable {
 
 /** The oldest log that LevelDB still needs, by its manifest. Null: there is no manifest that can be read. */
 export async function oldestNeededLog(location: string): Promise<number | null> {
-  return (await manifestFields(location)).findLast(({ field }) => field === LOG_NUMBER)?.numbers[0] ?? null
+  return oldestLogIn(await manifestFields(location))
 }
+
+export const oldestLogIn = (fields: readonly Field[]): number | null =>
+  fields.findLast(({ field }) => field === LOG_NUMBER)?.numbers[0] ?? null
 
 /** The tables that belong to the store, by their numbers. Others are half written, or about to be removed. */
 export async function liveTables(location: string): Promise<ReadonlyMap<number, ListedTable>> {

@@ -1,11 +1,13 @@
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs'
 import { join } from 'node:path'
-import { fieldsIn, updateTables, type ListedTable } from './manifest.js'
+import { fieldsIn, oldestLogIn, updateTables, type ListedTable } from './manifest.js'
 import { levelRecords, RECORD_BLOCK_BYTES } from './records.js'
 
 /** Follows the manifest of an open store, to which LevelDB only appends. Each byte is read from disk once. */
 export class ManifestTail {
   readonly tables = new Map<number, ListedTable>()
+  /** Those before it are in the tables. */
+  oldestLog = 0
   readonly #file: number
   #fileBytes = 0
   /** The end of the file, from the start of a block on. */
@@ -27,7 +29,9 @@ export class ManifestTail {
     this.#tail = Buffer.concat([this.#tail, bytes.subarray(0, read)])
     for (const { end, payload } of levelRecords(this.#tail)) {
       if (end <= this.#taken) continue
-      updateTables(this.tables, fieldsIn(payload))
+      const fields = [...fieldsIn(payload)]
+      updateTables(this.tables, fields)
+      this.oldestLog = oldestLogIn(fields) ?? this.oldestLog
       this.#taken = end
     }
     const done = this.#taken - (this.#taken % RECORD_BLOCK_BYTES)

@@ -2,6 +2,7 @@ import type { StoreAnswer, StoreNeed } from '@kvorum/model'
 import { readPage, readPages, type Database, type Snapshot } from './page.js'
 import { PinnedReader } from './pinnedReader.js'
 import type { HeldTables, TableGuard } from './tableGuard.js'
+import { completed, unanswered, type TableReader } from './tableReader.js'
 
 /**
  * The states of the store that somebody reads. All who begin between the ends of two batches share one.
@@ -78,9 +79,9 @@ export class Moment {
     if (--this.#holders === 0) this.close().catch(() => undefined)
   }
 
-  /** Only while it is held. */
-  async fetch(need: StoreNeed): Promise<StoreAnswer> {
-    const answer = this.#answer(need)
+  /** Only while it is held, and with `reader` only while it is the present. */
+  async fetch(need: StoreNeed, reader?: TableReader): Promise<StoreAnswer> {
+    const answer = reader === undefined ? this.#answer(need) : this.#answerWith(reader, need)
     this.#fetches.add(answer)
     try {
       return await answer
@@ -106,6 +107,12 @@ export class Moment {
     await Promise.allSettled(this.#fetches)
     this.#pinned.tables.release()
     await this.#pinned.reader.close()
+  }
+
+  async #answerWith(reader: TableReader, { gets, scans }: StoreNeed): Promise<StoreAnswer> {
+    const known = await reader.get(gets)
+    const { values, pages } = await this.#answer({ gets: unanswered(gets, known), scans })
+    return { values: completed(known, values), pages }
   }
 
   async #answer({ gets, scans }: StoreNeed): Promise<StoreAnswer> {

@@ -1,9 +1,12 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Millis } from '@kvorum/model'
+import { BlockSearch, type Found } from './blockSearch.js'
+import { KeyFilter } from './keyFilter.js'
 import type { ListedTable } from './manifest.js'
 import {
   blocksIn,
+  partsOf,
   verifyBlock,
   verifyIndexes,
   type DataBlock,
@@ -11,6 +14,7 @@ import {
   type TableBytes,
 } from './tableFormat.js'
 import { damageTo } from './tables.js'
+import { UNPACKED_BYTES_MAX } from './unpacker.js'
 
 /**
  * What was written or verified this recently is not verified again. It is still in the memory of the operating system, where
@@ -33,6 +37,9 @@ export interface Due {
 }
 
 const scratch = Buffer.allocUnsafeSlow(256 * 1024)
+const search = new BlockSearch()
+/** The block in `search`. Keys that are asked for together often lie together. */
+let loaded: DataBlock | null = null
 
 /** One table, and when its parts were verified. It can still be read after LevelDB has removed it. */
 export class OpenTable implements TableBytes {
@@ -47,6 +54,7 @@ export class OpenTable implements TableBytes {
   /** Both are empty until the index is first needed. */
   #blocks: readonly DataBlock[] = []
   #verifiedAt = new Float64Array(0)
+  #filter: KeyFilter | 'unread' | 'none' = 'unread'
 
   constructor(location: string, { name, size, first, last }: ListedTable, writtenAt: Millis) {
     this.size = size
@@ -81,6 +89,20 @@ export class OpenTable implements TableBytes {
     this.#verifiedAt[block] = now
   }
 
+  /** Verifies all that it reads, and throws EngineError. Undefined: the key's block is too large. */
+  find(key: Uint8Array, text: KeyString, hash: number): Found | undefined {
+    try {
+      if (this.#filter === 'unread') this.#filter = this.#readIndexes()
+      const block = this.#blocks[firstWhere(this.#blocks, ({ bound }) => bound >= text)]!
+      if (this.#filter !== 'none' && !this.#filter.mayHave(block.start, hash)) return 'absent'
+      if (block.length > UNPACKED_BYTES_MAX) return undefined
+      if (loaded !== block) loaded = search.load(verifyBlock(this, block)) ? block : null
+      return loaded === null ? undefined : search.find(key)
+    } catch (error) {
+      throw damageTo(this.#name, error)
+    }
+  }
+
   read(start: number, length: number): Buffer {
     const bytes = length <= scratch.length ? scratch : Buffer.allocUnsafeSlow(length)
     return bytes.subarray(0, readSync(this.#file!, bytes, 0, length, start))
@@ -97,13 +119,22 @@ export class OpenTable implements TableBytes {
     this.#file = null
   }
 
+  #readIndexes(): KeyFilter | 'none' {
+    const { filters, index } = partsOf(this)
+    this.#keepIndex(verifyBlock(this, index))
+    // Filters are never packed.
+    return filters.length === 1 ? new KeyFilter(verifyBlock(this, filters[0]!).subarray(0, -1)) : 'none'
+  }
+
+  #keepIndex(index: Buffer): void {
+    if (this.#blocks.length > 0) return
+    this.#blocks = blocksIn(index)
+    this.#verifiedAt = new Float64Array(this.#blocks.length).fill(-Infinity)
+  }
+
   #verifyIndexes(now: Millis): void {
     try {
-      const index = verifyIndexes(this)
-      if (this.#blocks.length === 0) {
-        this.#blocks = blocksIn(index)
-        this.#verifiedAt = new Float64Array(this.#blocks.length).fill(-Infinity)
-      }
+      this.#keepIndex(verifyIndexes(this))
     } catch (error) {
       throw damageTo(this.#name, error)
     }

@@ -32,9 +32,9 @@ export interface TableBytes {
 const FOOTER_BYTES = 48
 const TRAILER_BYTES = 5
 const MAGIC = 0xdb47_7524_8b80_fb57n
-const SNAPPY = 1
+export const SNAPPY = 1
 /** LevelDB ends each key with the number and the kind of its write. */
-const KEY_TAG_BYTES = 8
+export const KEY_TAG_BYTES = 8
 
 /** Blocks that are verified between two rounds of the event loop: about a millisecond. */
 export const SLICE_BLOCKS = 64
@@ -43,13 +43,19 @@ export const untagged = (key: Uint8Array): KeyString => toKeyString(key.subarray
 
 /** Verifies all that leads to the data blocks, and returns their index as it is stored. Throws MalformedError. */
 export function verifyIndexes(table: TableBytes): Buffer {
+  const { filters, index } = partsOf(table)
+  for (const filter of filters) verifyBlock(table, filter)
+  return verifyBlock(table, index)
+}
+
+/** Where its filter, if it has one, and the index of its data are. Throws MalformedError. */
+export function partsOf(table: TableBytes): { readonly filters: readonly Block[]; readonly index: Block } {
   const footer = table.read(Math.max(0, table.size - FOOTER_BYTES), FOOTER_BYTES)
   if (footer.length < FOOTER_BYTES || footer.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC)
     throw new MalformedError('the end of the file is missing or changed')
   const input = new ByteReader(footer)
-  const [filters, data] = [readBlock(input), readBlock(input)]
-  for (const filter of blocksIn(verifyBlock(table, filters))) verifyBlock(table, filter)
-  return verifyBlock(table, data)
+  const [filters, index] = [readBlock(input), readBlock(input)]
+  return { filters: blocksIn(verifyBlock(table, filters)), index }
 }
 
 /** Returns its bytes, followed by the one that says how they are compressed. Throws MalformedError. */

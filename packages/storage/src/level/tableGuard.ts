@@ -7,6 +7,7 @@ import { liveTables, type ListedTable } from './manifest.js'
 import { ManifestTail } from './manifestTail.js'
 import { firstWhere, OpenTable, type Due, type Span } from './openTable.js'
 import { SLICE_BLOCKS } from './tableFormat.js'
+import { TableSet } from './tableSet.js'
 
 /** Far less than a new table is trusted, so that each is known before it has to be verified. */
 const LOOK_EVERY_MS = 1_000
@@ -36,6 +37,8 @@ export class TableGuard {
   readonly #removed = new Set<OpenTable>()
   /** The live and the removed ones. */
   #runs: Runs = []
+  #removedRuns: Runs = []
+  #tables: TableSet | null = null
   #lookedAt: Millis = -Infinity
   /** The manifest has changes that `#live` has not. */
   #isBehind = false
@@ -78,11 +81,24 @@ export class TableGuard {
   /** For a few keys, at once. Throws. */
   verifyNow(keys: readonly Uint8Array[]): void {
     const now = this.prepare()
-    if (this.#runs.length === 0) return
     try {
-      const due: Due[] = []
-      for (const key of keys) findDue(this.#runs, spanOfKey(key), now, due)
-      for (const { table, block } of due) table.verify(block, now)
+      verifyKeys(this.#runs, keys, now)
+    } catch (error) {
+      throw this.#remember(error)
+    }
+  }
+
+  /** The newest set of which all tables could be opened; null: none yet. */
+  get tables(): TableSet | null {
+    return this.#tables
+  }
+
+  /** For a read of `tables`, which verifies its own blocks. What they were merged from is verified here. Throws. */
+  readOwn<Value>(keys: readonly Uint8Array[], read: () => Value): Value {
+    if (this.#damage !== null) throw this.#damage
+    try {
+      verifyKeys(this.#removedRuns, keys, this.#clock())
+      return read()
     } catch (error) {
       throw this.#remember(error)
     }
@@ -111,6 +127,8 @@ export class TableGuard {
     this.#lookIfPossible()
     await this.#clearing
     for (const table of [...this.#live.values(), ...this.#removed]) table.close()
+    this.#tables?.release()
+    this.#tables = null
     this.#manifest?.close()
   }
 
@@ -148,6 +166,10 @@ export class TableGuard {
       }
     }
     this.#arrange()
+    if (this.#manifest !== null && this.#live.size === tables.size) {
+      this.#tables?.release()
+      this.#tables = new TableSet(this.#manifest, this.#live)
+    }
     this.#isBehind = false
   }
 
@@ -160,7 +182,8 @@ export class TableGuard {
         await verifyInSlices(due, now)
         if (due.length > 0) await nextRound()
         this.#removed.delete(table)
-        this.#runs = this.#runs.map(run => (run.includes(table) ? run.filter(other => other !== table) : run))
+        this.#runs = without(this.#runs, table)
+        this.#removedRuns = without(this.#removedRuns, table)
         table.close()
       }
       this.#arrange()
@@ -171,14 +194,8 @@ export class TableGuard {
   }
 
   #arrange(): void {
-    const tables = [...this.#live.values(), ...this.#removed]
-    const runs: OpenTable[][] = []
-    for (const table of tables.sort((a, b) => (a.first < b.first ? -1 : 1))) {
-      const run = runs.find(others => others.at(-1)!.last < table.first)
-      if (run === undefined) runs.push([table])
-      else run.push(table)
-    }
-    this.#runs = runs
+    this.#runs = runsOf([...this.#live.values(), ...this.#removed])
+    this.#removedRuns = runsOf([...this.#removed])
   }
 
   /** On disk as well: the damaged table may be gone by the next start. */
@@ -192,6 +209,26 @@ export class TableGuard {
     }
     return error
   }
+}
+
+function runsOf(tables: OpenTable[]): Runs {
+  const runs: OpenTable[][] = []
+  for (const table of tables.sort((a, b) => (a.first < b.first ? -1 : 1))) {
+    const run = runs.find(others => others.at(-1)!.last < table.first)
+    if (run === undefined) runs.push([table])
+    else run.push(table)
+  }
+  return runs
+}
+
+const without = (runs: Runs, table: OpenTable): Runs =>
+  runs.map(run => (run.includes(table) ? run.filter(other => other !== table) : run))
+
+function verifyKeys(runs: Runs, keys: readonly Uint8Array[], now: Millis): void {
+  if (runs.length === 0) return
+  const due: Due[] = []
+  for (const key of keys) findDue(runs, spanOfKey(key), now, due)
+  for (const { table, block } of due) table.verify(block, now)
 }
 
 function findDue(runs: Runs, span: Span, now: Millis, due: Due[]): void {

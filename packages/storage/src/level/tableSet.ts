@@ -1,0 +1,47 @@
+import { toKeyString } from '@kvorum/model'
+import type { ManifestTail } from './manifestTail.js'
+import { firstWhere, type OpenTable } from './openTable.js'
+
+/** All tables of the store after one change of its manifest. They stay open while it is held. */
+export class TableSet {
+  /** They have every write of the logs before this one, and no other. */
+  readonly oldestLog: number
+  /** Newer versions come first: each table of level 0 by itself, then level after level. */
+  readonly #runs: readonly (readonly OpenTable[])[]
+  #holders = 1
+
+  constructor({ tables, oldestLog }: ManifestTail, open: ReadonlyMap<number, OpenTable>) {
+    const levels: OpenTable[][] = [[]]
+    for (const [number, { level }] of [...tables].sort(([a], [b]) => a - b))
+      (levels[level] ??= []).push(open.get(number)!)
+    const newest = levels[0]!.toReversed().map(table => [table])
+    this.#runs = [...newest, ...levels.slice(1).flatMap(level => [level.sort(byKeys)])]
+    this.oldestLog = oldestLog
+    for (const table of this.#runs.flat()) table.hold()
+  }
+
+  /** Null: there is no such row. Undefined: LevelDB has to be asked. Throws EngineError if a table is damaged. */
+  get(key: Uint8Array, hash: number): Uint8Array | null | undefined {
+    const text = toKeyString(key)
+    const reaches = ({ last }: OpenTable): boolean => last >= text
+    for (const run of this.#runs) {
+      const at = firstWhere(run, reaches)
+      if (at === run.length || run[at]!.first > text) continue
+      // Its versions are divided between two tables (splitKeys.ts), and their order is not known here.
+      if (at + 1 < run.length && run[at + 1]!.first === text) return undefined
+      const found = run[at]!.find(key, text, hash)
+      if (found !== 'absent') return found
+    }
+    return null
+  }
+
+  hold(): void {
+    this.#holders++
+  }
+
+  release(): void {
+    if (--this.#holders === 0) for (const table of this.#runs.flat()) table.close()
+  }
+}
+
+const byKeys = (a: OpenTable, b: OpenTable): number => (a.first < b.first || a.last < b.last ? -1 : 1)

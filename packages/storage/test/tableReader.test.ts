@@ -1,0 +1,104 @@
+import { ClassicLevel } from 'classic-level'
+import { compress } from 'snappyjs'
+import type { StoreNeed, StoreWrite } from '@kvorum/model'
+import { LevelEngine, MemoryEngine } from '@kvorum/storage'
+import t from 'tap'
+import { BufferedKeys } from '#src/level/bufferedKeys.js'
+import { hashOfKey } from '#src/level/keyFilter.js'
+import { Unpacker } from '#src/level/unpacker.js'
+import { churn, noise, rowKey, textOf } from './churn.js'
+import { chance, pick } from './rig.js'
+
+const NO_SYNC = { sync: false }
+const KEYS = 700
+const ALL: StoreNeed = { gets: Array.from({ length: KEYS }, (_, row) => rowKey(row)), scans: [] }
+
+for (const looks of [1, 0.05])
+  t.test(
+    `gets see one moment through merges and restarts; the manifest is read with chance ${looks}`,
+    async t => {
+      const random = chance(7)
+      const location = t.testdir()
+      let now = 0
+      const options = { writeBufferBytes: 64 * 1024, clock: () => now }
+      const model = new MemoryEngine()
+      let level = await LevelEngine.open(location, options)
+      const wrong: number[] = []
+      for (let round = 1; round <= 70; round++) {
+        if (random() < looks) now += 1_000
+        const writes = churn(random, KEYS, pick(random, 200))
+        const before = textOf(await model.fetch(ALL))
+        await model.batch(writes, NO_SYNC)
+        const after = textOf(await model.fetch(ALL))
+        const [early, written] = [level.fetch(ALL), level.batch(writes, NO_SYNC)]
+        await level.fetch({ gets: [Buffer.of()], scans: [] })
+        const meanwhile = textOf(await level.fetch(ALL))
+        await written
+        const few = { gets: writes.slice(0, 8).flatMap(({ key }, at) => [key, rowKey(at)]), scans: [] }
+        if (textOf(await early) !== before || ![before, after].includes(meanwhile)) wrong.push(round)
+        if (textOf(level.fetchNow(few)!) !== textOf(model.fetchNow(few)!)) wrong.push(round)
+        if (round % 30 === 0) level = await level.close().then(() => LevelEngine.open(location, options))
+      }
+      t.same(wrong, [])
+      await level.close()
+    },
+  )
+
+t.test('LevelDB is asked only for keys that were just written, and for large values', async t => {
+  const location = t.testdir()
+  const [packed, plain, fresh] = [Buffer.from('C!'), Buffer.from('C!!'), rowKey(5)]
+  const large: StoreWrite[] = [
+    { key: packed, value: Buffer.alloc(100_000) },
+    { key: plain, value: noise('large', 100_000) },
+  ]
+  const model = new MemoryEngine()
+  let level = await LevelEngine.open(location)
+  for (const engine of [level, model])
+    await engine.batch([...churn(chance(1), KEYS, 2_000), ...large], NO_SYNC)
+  await level.close()
+  level = await LevelEngine.open(location)
+  for (const engine of [level, model]) await engine.batch([{ key: fresh, value: fresh }], NO_SYNC)
+  const prototype = ClassicLevel.prototype as unknown as { _getMany: (keys: Uint8Array[]) => unknown }
+  const calls = t.capture(prototype, '_getMany', prototype._getMany)
+  const need = { gets: [...ALL.gets, packed, plain], scans: [] }
+  t.equal(textOf(await level.fetch(need)), textOf(await model.fetch(need)))
+  t.same(
+    calls().flatMap(({ args }) => args[0]),
+    [fresh, packed, plain],
+  )
+  await level.close()
+})
+
+t.test('a block is unpacked rightly in steps of any size', async t => {
+  const random = chance(3)
+  const unpacker = new Unpacker()
+  const wrong: number[] = []
+  for (let round = 0; round < 200; round++) {
+    const values = churn(random, 1, 8).map(({ value }) => value ?? noise(`${random()}`, 700))
+    const block = Buffer.concat(Array.from({ length: pick(random, 80) }, () => values[pick(random, 8)]!))
+    unpacker.begin(Buffer.concat([compress(block), Buffer.of(1)]))
+    for (let end = 0; end < block.length;) {
+      end = Math.min(block.length, end + 1 + pick(random, 900))
+      unpacker.reach(end)
+      if (!block.subarray(0, end).equals(unpacker.bytes.subarray(0, end))) wrong.push(round)
+    }
+  }
+  t.same(wrong, [])
+})
+
+t.test('keys count as buffered until their own log is in the tables, and few others do', async t => {
+  const buffered = new BufferedKeys()
+  const hashes = Array.from({ length: 200_000 }, (_, row) => hashOfKey(rowKey(row)))
+  const [written, others] = [hashes.slice(0, 100_000), hashes.slice(100_000)]
+  const count = (among: number[]): number => among.filter(hash => buffered.mayHave(hash)).length
+  buffered.written(3)
+  for (const hash of written) buffered.add(hash)
+  buffered.forgetBefore(5)
+  t.equal(count(written), written.length, 'while the batch is under way')
+  for (const log of [5, 7]) buffered.written(log)
+  buffered.forgetBefore(5)
+  t.equal(count(written), written.length)
+  t.ok(count(others) < 100)
+  buffered.forgetBefore(7)
+  t.equal(count(written), 0)
+})
