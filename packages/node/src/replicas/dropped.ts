@@ -2,7 +2,6 @@ import { takeReads } from '../reads/reads.js'
 import { leads } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
 import { isOracleMode } from '../watch/leaveDense.js'
-import { restartMerged } from '../watch/merged.js'
 
 /** In heartbeats. Being wrong only sends requests a longer way. */
 const SILENCE_MAX = 3
@@ -12,11 +11,8 @@ const SILENCE_MAX = 3
  * over, which can take as long as another snapshot. Until then, requests and watches must not wait for it. Part of the duties.
  */
 export function noticeDropped(turn: Turn, group: Group, isWanted: boolean): void {
-  const wasDropped = group.isDropped
   group.isDropped = !isWanted && isOracleMode(group) && hearsNoLeader(turn, group)
-  if (wasDropped || !group.isDropped) return
-  turn.routing.push(...takeReads(group))
-  restartMerged(turn, group)
+  if (group.isDropped) turn.routing.push(...takeReads(group))
 }
 
 const hearsNoLeader = ({ state, now }: Turn, group: Group): boolean =>

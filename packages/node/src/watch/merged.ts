@@ -8,7 +8,7 @@ import { isOracleMode, leaveDense, nameOf } from './leaveDense.js'
 import { advanceMerging, loseEvents, splitMerging, takeMerged, type Merging } from './merging.js'
 import type { ShardNews } from './news.js'
 import { publishLost, publishParts, publishTo } from './publish.js'
-import { driveRemote, outdatedRemotes } from './remoteHub.js'
+import { driveRemote, isRemote, outdatedRemotes } from './remoteHub.js'
 import { placeStranded, strand } from './stranded.js'
 
 /**
@@ -60,7 +60,8 @@ export function driveMerged(turn: Turn): void {
   const { hub } = turn.state
   for (const [name, one] of hub.merged) {
     if (isUnused(one)) hub.merged.delete(name)
-    else if (!one.groups.every(id => turn.state.groups.has(id))) strand(turn, name, one)
+    else if (!one.groups.every(id => turn.state.groups.has(id)) || isRemote(turn, one.groups))
+      strand(turn, name, one)
   }
   for (const [name, one] of outdatedRemotes(turn)) strand(turn, name, one)
   placeStranded(turn)
