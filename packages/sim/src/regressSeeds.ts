@@ -354,4 +354,23 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 12,
     found: 'the checker held a member whose clock stood still to the age of a read (its own mistake)',
   },
+  {
+    seed: 6,
+    profile: 'faultless',
+    draw: 12,
+    found:
+      'a transfer in a joint configuration left a shard without a leader, and a watch waited for a dropped replica',
+  },
+  {
+    seed: 65,
+    profile: 'faultless',
+    draw: 12,
+    found: 'a member that was a moment behind missed a merge, and needed a snapshot',
+  },
+  {
+    seed: 88,
+    profile: 'faultless',
+    draw: 12,
+    found: 'a watch waited for the snapshot of a replica although other members could serve it',
+  },
 ]

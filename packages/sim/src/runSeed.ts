@@ -16,6 +16,7 @@ import { SECOND, type Micros } from './determinism/schedule.js'
 import { Failure } from './invariants/failure.js'
 import { Violation } from './invariants/violation.js'
 import { Handover } from './operators/handover.js'
+import { LeaderMover } from './operators/leaderMover.js'
 import { MembersOperator } from './operators/membersOperator.js'
 import { Mover } from './operators/mover.js'
 import { Nemesis } from './operators/nemesis.js'
@@ -94,6 +95,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const handover = new Handover(cluster, splitter)
   const merger = new Merger(cluster)
   const mover = new Mover(cluster)
+  const leaderMover = new LeaderMover(cluster)
   const upgrader = new Upgrader(cluster)
   const service = new Service(cluster)
   const bursts = new LeaseBursts(cluster)
@@ -108,6 +110,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   handover.start()
   merger.start()
   mover.start()
+  leaderMover.start()
   upgrader.start()
   service.start()
   bursts.start()
@@ -117,6 +120,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   handover.stop()
   merger.stop()
   mover.stop()
+  leaderMover.stop()
   service.stop()
   bursts.stop()
   nemesis.heal()

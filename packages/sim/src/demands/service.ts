@@ -20,6 +20,7 @@ export const SERVICE_WITHIN: Micros = 3 * SECOND
 
 /** Between an answer and the next question of one kind. */
 const PAUSE = 200 * MILLISECOND
+const FAULTLESS_PAUSE = 20 * MILLISECOND
 /** The lease of a probe outlives every run. */
 const TTL = 3_600
 
@@ -33,6 +34,7 @@ export class Service {
   readonly #cluster: Cluster
   #watchers: readonly WatchProbe[] = []
   #serial = 0
+  #unanswered = 0
   #stopped = false
   /** The longest time that any probe went without success. */
   longest: Micros = 0
@@ -57,23 +59,31 @@ export class Service {
   }
 
   stop(): void {
+    const { schedule, plan } = this.#cluster
+    const { faultless, requestTimeout } = plan.swarm.workload
     this.#stopped = true
+    // Healing renews the connections between members, which requests under way would take for a fault.
+    if (faultless === true) schedule.runWhile(() => this.#unanswered > 0, schedule.now + 2 * requestTimeout)
     for (const watcher of this.#watchers) watcher.stop()
   }
 
   #repeat(node: SimNode, kind: string, ask: Ask): void {
-    const { schedule, coverage } = this.#cluster
+    const { schedule, coverage, plan } = this.#cluster
+    const faultless = plan.swarm.workload.faultless === true
     let last: Micros | null = null
     const next = (): void => {
       if (this.#stopped) return
+      this.#unanswered++
       ask(outcome => {
+        this.#unanswered--
+        if (faultless && last !== null) demandSuccess(node, kind, outcome)
         if (this.#stopped) return
         this.#judge(node, kind, last, outcome)
         if (outcome.kind === 'ok') {
           last = schedule.now
           coverage.mark(`service ${kind}`)
         }
-        schedule.after(PAUSE, 'probe', next)
+        schedule.after(faultless ? FAULTLESS_PAUSE : PAUSE, 'probe', next)
       })
     }
     next()
@@ -84,12 +94,11 @@ export class Service {
     const gap = this.#cluster.schedule.now - last
     this.longest = Math.max(this.longest, gap)
     if (gap <= SERVICE_WITHIN) return
-    const said = outcome.kind === 'ok' ? 'ok' : `${outcome.kind} ${outcome.code ?? ''}`
     throw new Violation('I54', {
       node: node.station,
       kind,
       seconds: gap / SECOND,
-      said,
+      said: said(outcome),
     })
   }
 
@@ -132,6 +141,14 @@ export class Service {
     }
   }
 }
+
+/** I62: while nothing breaks, no request fails, whatever is done to shards and leaders. */
+function demandSuccess({ station }: SimNode, kind: string, outcome: Outcome): void {
+  if (outcome.kind !== 'ok') throw new Violation('I62', { node: station, kind, said: said(outcome) })
+}
+
+const said = (outcome: Outcome): string =>
+  outcome.kind === 'ok' ? 'ok' : `${outcome.kind} ${outcome.code ?? ''}`
 
 /** A watch of everything at one member: what anybody was told is written has to come by there in time. */
 class WatchProbe {
@@ -177,6 +194,9 @@ class WatchProbe {
     if (stream === null) return
     this.#node.consumed(stream, watchResponseBytes(response))
     if (response.kind === 'created') this.#created = true
+    // A compaction may overtake a watch that is reading the history after a change of its shards. The client is told so.
+    const isOvertaken = response.kind === 'canceled' && response.compactRevision > this.#seen
+    if (isOvertaken && this.#cluster.plan.swarm.workload.faultless === true) this.stop()
     if (response.kind !== 'events') return
     this.#cluster.coverage.mark('service watch')
     this.#seen = Math.max(this.#seen, ...response.events.map(({ kv }) => kv.mod))

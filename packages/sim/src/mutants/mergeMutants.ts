@@ -91,4 +91,13 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     profile: 'slowStores',
     seeds: [2],
   },
+  {
+    id: 'M84',
+    title: 'a merge does not wait for a member that is a moment behind',
+    file: 'node/dist/replicas/absorbHere.js',
+    text: '(turn.now - left.applying.lacksRightSince)',
+    replacement: 'Infinity',
+    profile: 'faultless',
+    seeds: [65],
+  },
 ]

@@ -7,6 +7,7 @@ import {
   withCatchUps,
   withExpiries,
   withMerges,
+  withoutFaults,
   withPairs,
   withResends,
   withShortLogs,
@@ -63,6 +64,7 @@ export type ProfileName =
   | 'slowStores'
   | 'shortLogs'
   | 'catchUps'
+  | 'faultless'
   | 'stalls'
   | 'overload'
 
@@ -306,6 +308,8 @@ export function applyProfile(
       return sharded(withShortLogs)
     case 'catchUps':
       return sharded(withCatchUps, ['shards'])
+    case 'faultless':
+      return sharded(withoutFaults, ['links'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
@@ -491,4 +495,5 @@ export const PROFILES: readonly ProfileName[] = [
   'slowStores',
   'shortLogs',
   'catchUps',
+  'faultless',
 ]

@@ -222,3 +222,27 @@ export const withCatchUps: ShardFaults = (base, random) => {
     },
   }
 }
+
+/** Nothing breaks, but shards are split, merged and moved and leaders hand over, all at the same time. */
+export const withoutFaults: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = base
+  const placed = random.pick([
+    { nodes: 3, dense: false },
+    { nodes: 3, dense: true },
+    { nodes: 5, dense: false, replicas: 3, moveEvery: SECOND, balanced: random.chance(0.5) },
+  ])
+  const changes = {
+    splitEvery: SECOND / 2,
+    mergeEvery: SECOND / 4,
+    moveLeaderEvery: random.pick([50, 500]) * MILLISECOND,
+  }
+  // As on busy machines. With one key prefix there are no transactions, whose locks keep puts away from a merge.
+  const isUneven = random.float() >= 0.5
+  const spikes = isUneven ? { spikeChance: 0.02, spikeMax: 80 * MILLISECOND } : {}
+  return {
+    ...base,
+    cluster: { ...cluster, ...placed, ...changes, dataGroups: isUneven ? 1 : 3, wideWatches: true },
+    workload: { ...workload, kinds: ['registers'], rate: 2, safetyTime: 8 * SECOND, faultless: true },
+    faults: { ...faults, links: { ...faults.links, ...spikes }, cutLink: NEVER },
+  }
+}

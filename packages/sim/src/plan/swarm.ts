@@ -57,6 +57,8 @@ export interface ClusterOptions {
   readonly splitEvery: Micros
   /** Mean time between two merges that are asked for; absent: none is. */
   readonly mergeEvery?: Micros
+  /** Mean time between two handovers of a leadership that are asked for; absent: none is. */
+  readonly moveLeaderEvery?: Micros
   /** A member that waits for a snapshot is made the leader of the meta group in the middle of a split. */
   readonly handsOver?: boolean
   /** The cluster goes back and forth between two members and one, and each removal comes with a split. */
@@ -155,6 +157,8 @@ export interface WorkloadOptions {
   readonly compactEvery: Micros
   /** At every member one client for each kind of request measures how long it goes without an answer. */
   readonly probes: boolean
+  /** Nothing breaks in this run, so every request of those clients has to succeed. They hardly pause. */
+  readonly faultless?: boolean
 }
 
 /** An event of this kind about every `every`, lasting up to `lastsMax`; 0 is never. */

@@ -26,7 +26,10 @@ t.test('seeds of the other profiles', async t => {
   // Few processes, as each spends longer on compiling the code than on a seed.
   const runs = [
     [2, 'elections,powerLoss,fullDisks,partitions,members,upkeep'],
-    [1, 'shards,moves,sessions,shardClocks,shardUpgrades,shardDisks,overload,merges,pairs,expiries'],
+    [
+      1,
+      'shards,moves,sessions,shardClocks,shardUpgrades,shardDisks,overload,merges,pairs,expiries,faultless',
+    ],
   ] as const
   for (const [seeds, profiles] of runs) {
     const { status, lines } = sim('--profile', profiles, '--seeds', String(seeds), '--from', '1')
