@@ -101,7 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'Math.min(reachedBy(config.voters, match), reachedBy(config.outgoing, match))',
     replacement: 'reachedBy(config.voters, match)',
     profile: 'members',
-    seeds: [3],
+    seeds: [18],
     breaks: 'I8',
   },
   {
