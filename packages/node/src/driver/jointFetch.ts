@@ -5,8 +5,8 @@ import type { FetchOrder, Input } from '../state/types.js'
 const JOINED_MIN = 17
 
 /**
- * Fetches of one turn that want single rows of the same moment. As one fetch they cost less, and the store carries them out beside
- * the main thread.
+ * Fetches of one turn that want single rows of the same moment. As one fetch they cost less, and the store gives way to other work
+ * in between.
  */
 export interface JointFetch {
   readonly need: StoreNeed
