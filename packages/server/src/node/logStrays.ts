@@ -14,6 +14,11 @@ import { leadsTo, ownerOf } from './logOwner.js'
 const markOf = (folder: string): string => `${folder}${UNFINISHED}`
 const UNFINISHED = '.unfinished'
 
+/** The directory may hold other people's files, too. */
+const isLog = (name: string): boolean => /^log-[^.]+$/.test(name)
+const isMark = (name: string): boolean =>
+  name.endsWith(UNFINISHED) && isLog(name.slice(0, -UNFINISHED.length))
+
 /** The caller has the lock of the folder. */
 export async function markUnfinished(folder: string): Promise<void> {
   await writeFile(markOf(folder), '', { mode: 0o600 })
@@ -31,9 +36,9 @@ export async function tendStrays(log: string, logger: Logger): Promise<void> {
   const own = realpathSync(log)
   const directory = dirname(own)
   const names = await readdir(directory).catch((): string[] => [])
-  for (const name of names.filter(found => found.endsWith(UNFINISHED)))
+  for (const name of names.filter(isMark))
     await removeUnfinished(join(directory, name.slice(0, -UNFINISHED.length)), logger)
-  for (const name of names.filter(found => /^log-[^.]+$/.test(found))) {
+  for (const name of names.filter(isLog)) {
     const folder = join(directory, name)
     if (folder !== own && !names.includes(`${name}${UNFINISHED}`)) tellOfStray(folder, logger)
   }
