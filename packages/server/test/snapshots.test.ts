@@ -66,3 +66,13 @@ t.test('what a process that was killed has left is removed', async t => {
   t.doesNotThrow(() => new Snapshots(new FakeNode(), directory, SILENT))
   t.notOk(existsSync(left))
 })
+
+t.test("an operator's files in the same folder stay", async t => {
+  const kept = { 'monday.db': 'mine', 1: { 'backup.db': 'mine' }, 2: 'mine', 20261229: { database: 'mine' } }
+  const directory = t.testdir({ snapshots: { ...kept, '.building-3': { order: {} }, 7: { order: {} } } })
+  const node = new HoldingNode()
+  const fetch = (): Promise<never> => Promise.reject(new Error('unreadable'))
+  node.answer = () => Promise.resolve({ revision: null, fetch, close: () => undefined })
+  await new Snapshots(node, directory, SILENT).make(NEVER)
+  t.strictSame(readdirSync(join(directory, 'snapshots')).sort(), Object.keys(kept).sort())
+})

@@ -143,12 +143,13 @@ const noSources = (): Omit<OverviewSources, 'tls' | 'quotas'> => ({
 /** As without any flag. */
 const noUsers = () => ({ tokens: new SimpleTokens(300_000), audit: null })
 
+/** `dataDir` null: the node is simulated, and no file is touched. */
 export function createEdge(
   node: KvNode,
   limits: EdgeLimits,
   logger: Logger,
   electionTimeoutMs: number,
-  dataDir: string,
+  dataDir: string | null,
   tls: () => TlsStatus = () => NO_TLS,
   users: { readonly tokens: Tokens; readonly audit: AuditLog | null } = noUsers(),
   registry: Registry = new Registry(),

@@ -19,7 +19,7 @@ export function simulatedCalls(
   config: ServerConfig,
   { every, random }: SimulatedTime,
 ): InProcessCalls & { close(): void } {
-  const edge = createEdge(node, edgeLimits(config), SILENT, config.electionTimeoutMs, '')
+  const edge = createEdge(node, edgeLimits(config), SILENT, config.electionTimeoutMs, null)
   edge.leader.close()
   edge.state.overload = null
   const leader = watchLeader(node, config.electionTimeoutMs, every)

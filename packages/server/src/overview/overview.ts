@@ -48,7 +48,7 @@ export const EVENTS_MAX = 500
 /** What the members tell of themselves, gathered by whichever is asked: see model's report.ts. */
 export class Overview {
   readonly #node: KvNode
-  readonly #dataDir: string
+  readonly #dataDir: string | null
   readonly #vitals: VitalsMeter
   readonly #questions: Questions
   readonly #events: EventLog
@@ -59,7 +59,7 @@ export class Overview {
 
   constructor(
     node: KvNode,
-    dataDir: string,
+    dataDir: string | null,
     vitals: VitalsMeter,
     { questions, events, times, tls, quotas }: Omit<OverviewSources, 'disk'>,
   ) {
@@ -128,7 +128,7 @@ export class Overview {
     const report = ownReport(
       this.#node,
       this.#vitals,
-      await fileSystemOf(this.#dataDir).catch(() => UNKNOWN_DISK),
+      this.#dataDir === null ? UNKNOWN_DISK : await fileSystemOf(this.#dataDir).catch(() => UNKNOWN_DISK),
       this.#tls(),
       this.#quotas?.uses() ?? [],
     )

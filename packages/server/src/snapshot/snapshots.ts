@@ -1,6 +1,4 @@
-import { mkdirSync, rmSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
 import {
   HeldStateLost,
   LIMITS,
@@ -15,10 +13,9 @@ import { CorruptRecordError, type KvHash } from '@kvorum/machine'
 import { isEncrypted } from '../encryption/passingCipher.js'
 import type { Logger } from '../logging.js'
 import { freeBytesOf } from '../node/roomNeeds.js'
-import { buildSnapshot, CompactedError, type BuiltSnapshot } from './build.js'
+import { buildSnapshot, CompactedError, type BuildPlan, type BuiltSnapshot } from './build.js'
 import { hashHeld } from './heldHash.js'
-
-const FOLDER = 'snapshots'
+import { removeWorkFolders, workFolder } from './workFolders.js'
 
 /** A file takes about what the state store takes; this much has to be left for the node beside it. */
 const SPARE_BYTES = 64 * 1024 * 1024
@@ -39,30 +36,27 @@ export interface MadeSnapshot extends Omit<BuiltSnapshot, 'file'> {
 /** Makes snapshot files beside the data, a few at a time. */
 export class Snapshots {
   readonly #node: KvNode
-  readonly #dataDir: string
-  readonly #folder: string
+  readonly #dataDir: string | null
   readonly #logger: Logger
   readonly #freeBytes: (path: string) => Promise<number>
   #next = 1
   #open = 0
 
-  constructor(node: KvNode, dataDir: string, logger: Logger, freeBytes = freeBytesOf) {
+  /** `dataDir` null: the node is simulated. */
+  constructor(node: KvNode, dataDir: string | null, logger: Logger, freeBytes = freeBytesOf) {
     this.#node = node
     this.#dataDir = dataDir
-    this.#folder = join(dataDir, FOLDER)
     this.#logger = logger
     this.#freeBytes = freeBytes
-    // What a process that was killed has left.
-    rmSync(this.#folder, { recursive: true, force: true })
-    mkdirSync(this.#folder, { recursive: true, mode: 0o700 })
+    if (dataDir !== null) removeWorkFolders(dataDir)
   }
 
   /** `since`: only what was changed after that revision; see BuildPlan. */
   async make(signal: AbortSignal, since: Revision = 0): Promise<Result<MadeSnapshot>> {
+    if (this.#dataDir === null) return NO_DISK
     if (this.#open >= LIMITS.snapshotsMax) return refuse('tooManyRequests')
     this.#open++
-    const directory = join(this.#folder, String(this.#next++))
-    const made = await this.#tried(directory, signal, since)
+    const made = await this.#tried(this.#dataDir, signal, since)
     if (!made.ok) {
       this.#open--
       return made
@@ -99,9 +93,11 @@ export class Snapshots {
     }
   }
 
-  async #tried(directory: string, signal: AbortSignal, since: Revision): Promise<Result<BuiltSnapshot>> {
+  async #tried(dataDir: string, signal: AbortSignal, since: Revision): Promise<Result<BuiltSnapshot>> {
+    const directory = workFolder(dataDir, this.#next++)
     try {
-      const made = await this.#build(directory, signal, since)
+      await mkdir(directory, { recursive: true, mode: 0o700 })
+      const made = await this.#build(directory, signal, { encrypted: isEncrypted(dataDir), since })
       await rm(directory, { recursive: true, force: true })
       return made
     } catch (error) {
@@ -109,13 +105,12 @@ export class Snapshots {
     }
   }
 
-  async #build(directory: string, signal: AbortSignal, since: Revision): Promise<Result<BuiltSnapshot>> {
-    if ((await this.#freeBytes(this.#folder)) < this.#node.status().diskBytes + SPARE_BYTES) return NO_ROOM
+  async #build(directory: string, signal: AbortSignal, plan: BuildPlan): Promise<Result<BuiltSnapshot>> {
+    if ((await this.#freeBytes(directory)) < this.#node.status().diskBytes + SPARE_BYTES) return NO_ROOM
     return this.#held(signal, async held => {
       await rm(directory, { recursive: true, force: true })
       await mkdir(directory, { mode: 0o700 })
-      const encrypted = isEncrypted(this.#dataDir)
-      return ok(await buildSnapshot(held, directory, signal, { encrypted, since }))
+      return ok(await buildSnapshot(held, directory, signal, plan))
     })
   }
 
@@ -149,4 +144,5 @@ export class Snapshots {
   }
 }
 
+const NO_DISK = refuse('unimplemented', { detail: 'a simulated cluster cannot make snapshot files' })
 const NO_ROOM = refuse('internal', { detail: 'there is not enough disk space for the snapshot' })
