@@ -4,6 +4,7 @@ import { META_ROW } from '@kvorum/placement'
 import t from 'tap'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put } from './requests.js'
+import { ledBy, locks, puts, threeShards } from './threeShards.js'
 
 /** A replica whose rows are damaged fills itself from the others; nobody has to do anything. */
 
@@ -151,4 +152,21 @@ t.test('where nobody has the data it is not served, and the log says what to do'
   t.match(statusOf(node!.state, () => 0).problems, [/damaged|corrupt/])
   t.match(cluster.ask(node!, get(ALL, true)), { ok: false, error: { code: 'quarantined' } })
   t.equal(node!.rows.has(toKeyString(rowOf('k'))), true, 'what is there stays for whoever looks at it')
+})
+
+t.test('a transaction that meets a damaged row stops only the replica with that row', async t => {
+  const cluster = threeShards()
+  const [first, node] = cluster.nodes as [MiniNode, MiniNode]
+  ledBy(cluster, first)
+  cluster.ask(first, puts('a', 'k'))
+  cluster.until(() => locks(cluster) === 0)
+  settled(cluster, node)
+  // The restart empties its row cache.
+  node.kill()
+  node.restart()
+  cluster.ask(node, get(ALL))
+  damage(node, rowOf('k'))
+  t.ok(cluster.ask(first, puts('a', 'k')).ok)
+  cluster.until(() => node.state.counters.snapshotsInstalled > 0)
+  t.equal(node.notes.filter(text => /is damaged on this node/.test(text)).length, 1)
 })

@@ -1,12 +1,14 @@
 import {
   type Checksum,
   decodeWork,
+  intersectRanges,
   isEmptyRange,
   isPoint,
   type KeyRange,
   type LeaseId,
   type Op,
   type PlainPut,
+  rangeContains,
   type ShardCommand,
   type StoreAnswer,
   type StoreNeed,
@@ -17,8 +19,7 @@ import {
 } from '@kvorum/model'
 import { attachmentScan } from '../leases/attachments.js'
 import { firstScan } from '../reads/visible.js'
-import { currentRow } from '../rows/currentRow.js'
-import { type Overlay, overlayGet, overlayKeep } from '../rows/overlay.js'
+import { type Overlay, overlayKeep, overlayKnows } from '../rows/overlay.js'
 import { attachmentRows, currentKey, TABLES } from '../rows/rowKeys.js'
 import { checkSeal } from '../rows/seal.js'
 import { NO_NEED, type Step } from '../rows/step.js'
@@ -31,7 +32,7 @@ import type { Machine } from '../state/machine.js'
 export function prefetch(machine: Machine, command: ShardCommand): StoreNeed {
   switch (command.kind) {
     case 'write':
-      return footprintOf(command.op)
+      return footprintOf(command.op, machine.range)
     case 'prepare':
       return workNeeds(machine, decodeWork(command.prepare.work))
     case 'leaseRevoke':
@@ -57,14 +58,14 @@ export function prefetch(machine: Machine, command: ShardCommand): StoreNeed {
 }
 
 export const notInMemory = (overlay: Overlay, { gets, scans }: StoreNeed): StoreNeed => ({
-  gets: gets.filter(key => overlayGet(overlay, key) === undefined),
+  gets: gets.filter(key => !overlayKnows(overlay, key)),
   scans,
 })
 
 /** The same for a put that may be carried out at once: nothing, where its key is in memory. */
 export function prefetchPut(overlay: Overlay, { data, keyStart, keyEnd }: PlainPut): StoreNeed {
-  const key = data.subarray(keyStart, keyEnd)
-  return currentRow(overlay, key) === undefined ? { gets: [currentKey(key)], scans: [] } : NO_NEED
+  const key = currentKey(data.subarray(keyStart, keyEnd))
+  return overlayKnows(overlay, key) ? NO_NEED : { gets: [key], scans: [] }
 }
 
 /**
@@ -99,18 +100,21 @@ const attachmentsOf = (machine: Machine, lease: LeaseId): StoreNeed => ({
 })
 
 function workNeeds(machine: Machine, work: TransactionWork): StoreNeed {
-  if (isOperation(work)) return footprintOf(work.op)
+  if (isOperation(work)) return footprintOf(work.op, machine.range)
   return work.kind === 'revoke' ? attachmentsOf(machine, work.lease) : NO_NEED
 }
 
-function footprintOf(op: Op): StoreNeed {
-  if (op.kind === 'put') return { gets: [currentKey(op.key)], scans: [] }
-  const footprint: Footprint = { seen: new Set(), gets: [], scans: [] }
+/** A transaction over several shards names the keys of all. Damage in another shard's rows must not stop this one. */
+function footprintOf(op: Op, own: KeyRange): StoreNeed {
+  if (op.kind === 'put')
+    return rangeContains(own, op.key) ? { gets: [currentKey(op.key)], scans: [] } : NO_NEED
+  const footprint: Footprint = { own, seen: new Set(), gets: [], scans: [] }
   addOp(footprint, op)
   return { gets: footprint.gets, scans: footprint.scans }
 }
 
 interface Footprint {
+  readonly own: KeyRange
   readonly seen: Set<string>
   readonly gets: Uint8Array[]
   readonly scans: StoreScan[]
@@ -136,6 +140,7 @@ function addOp(footprint: Footprint, op: Op): void {
 }
 
 function addKey(footprint: Footprint, key: Uint8Array): void {
+  if (!rangeContains(footprint.own, key)) return
   const row = currentKey(key)
   const text = toKeyString(row)
   if (footprint.seen.has(text)) return
@@ -144,8 +149,8 @@ function addKey(footprint: Footprint, key: Uint8Array): void {
 }
 
 function addRange(footprint: Footprint, range: KeyRange): void {
-  if (isPoint(range)) addKey(footprint, range.start)
-  else if (!isEmptyRange(range) && footprint.scans.length < SCANS_MAX) {
-    footprint.scans.push(firstScan(TABLES.current, range, false))
-  }
+  if (isPoint(range)) return addKey(footprint, range.start)
+  const piece = intersectRanges(range, footprint.own)
+  if (!isEmptyRange(piece) && footprint.scans.length < SCANS_MAX)
+    footprint.scans.push(firstScan(TABLES.current, piece, false))
 }

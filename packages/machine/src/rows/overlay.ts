@@ -28,7 +28,7 @@ export interface Overlay {
   snapshot: OverlaySnapshot | null
   readonly cache: RowCache
   /** Rows that soon change or go, by whom they are of: written when somebody looks, or the layer is closed. */
-  readonly late: Map<object, () => StoreWrite>
+  late: Map<object, () => StoreWrite>
 }
 
 interface FrozenLayer {
@@ -84,7 +84,8 @@ export const overlayDropLate = (overlay: Overlay, owner: object): boolean => ove
 function putLateRows(overlay: Overlay): void {
   if (overlay.late.size === 0) return
   const rows = [...overlay.late.values()]
-  overlay.late.clear()
+  // Not `clear`: once V8 has moved a Map's table to the old generation, all later tables and what they name follow it there.
+  overlay.late = new Map()
   for (const row of rows) overlayPut(overlay, row())
 }
 
@@ -117,6 +118,10 @@ export function overlayLook(
   const row = findInLayers(overlay, bytes, start, end, hash)
   return row === undefined || row === null ? row : { bytes: row, start: 0, end: row.length }
 }
+
+/** Whether `overlayGet` has an answer. */
+export const overlayKnows = (overlay: Overlay, key: Uint8Array): boolean =>
+  overlayLook(overlay, key, 0, key.length, hashOf(key, 0, key.length)) !== undefined
 
 function findInLayers(
   { active, frozen }: Overlay,

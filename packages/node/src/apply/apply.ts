@@ -142,9 +142,11 @@ function fetchBatch(turn: Turn, group: Group): void {
   const { overlay } = turn.state
   const rest = applying.batch.slice(applying.at)
   applying.fetched = true
-  const needs = rest.map(({ command, put }) => {
+  const needs = rest.map(pending => {
     if (machine.shard === null) return NOTHING
-    if (put !== null) return prefetchPut(overlay, put)
+    // Asking a put for its command would decode it.
+    if (pending.put !== null) return prefetchPut(overlay, pending.put)
+    const { command } = pending
     return command === null ? NOTHING : notInMemory(overlay, prefetch(machine.shard, command))
   })
   const need = joined(needs)
