@@ -53,13 +53,16 @@ function* factsOf(shard: JudgedShard, put: PutOp): Step<PutFacts> {
 function comparesOf(op: Op, into: Compare[] = []): Compare[] {
   if (op.kind !== 'txn') return into
   into.push(...op.compares)
-  for (const nested of op.success.concat(op.failure)) comparesOf(nested, into)
+  for (const nested of op.success) comparesOf(nested, into)
+  for (const nested of op.failure) comparesOf(nested, into)
   return into
 }
 
 function putsOf(op: Op, into: PutOp[] = []): PutOp[] {
   if (op.kind === 'put') into.push(op)
-  else if (op.kind === 'txn') for (const nested of op.success.concat(op.failure)) putsOf(nested, into)
+  if (op.kind !== 'txn') return into
+  for (const nested of op.success) putsOf(nested, into)
+  for (const nested of op.failure) putsOf(nested, into)
   return into
 }
 

@@ -57,7 +57,7 @@ function writesOf(plan: Plan, range: KeyRange): Plan {
   for (const leaf of leavesOf(plan)) {
     const piece = leaf.op.kind === 'range' ? null : pieceOf(leaf, range)
     if (piece === null || piece.op.kind === 'range') continue
-    writes.push({ ...piece, op: { ...piece.op, prevKv: false } })
+    writes.push(piece.op.prevKv ? { ...piece, op: { ...piece.op, prevKv: false } } : piece)
   }
   return planOfLeaves(writes)
 }

@@ -21,7 +21,8 @@ export function joinFetches(fetches: readonly FetchOrder[]): {
   readonly alone: readonly FetchOrder[]
 } {
   const parts = fetches.filter(mayJoin)
-  const gets = parts.flatMap(({ need }) => need.gets)
+  const gets: Uint8Array[] = []
+  for (const { need } of parts) for (const key of need.gets) gets.push(key)
   if (gets.length < JOINED_MIN) return { joint: null, alone: fetches }
   return { joint: { need: { gets, scans: [] }, parts }, alone: fetches.filter(fetch => !mayJoin(fetch)) }
 }

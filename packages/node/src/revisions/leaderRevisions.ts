@@ -1,5 +1,6 @@
 import {
   encodeReply,
+  IdMap,
   META_GROUP,
   refuse,
   type ClientRequest,
@@ -48,7 +49,8 @@ import { takeId, type Group, type Turn } from '../state/state.js'
  */
 export interface Stamping {
   /** By the number that the rules know them by: from their arrival until they are applied. */
-  readonly writes: Map<number, Call>
+  readonly writes: IdMap<Call>
+  nextWrite: number
   readonly resolves: Map<number, Call>
   /** Split entries proposed in this term and not applied, also those proposed before the shard had left dense mode. */
   splits: { readonly term: Term; readonly entries: number; readonly last: Index }
@@ -59,7 +61,8 @@ export interface Stamping {
 }
 
 export const createStamping = (): Stamping => ({
-  writes: new Map(),
+  writes: new IdMap(),
+  nextWrite: 0,
   resolves: new Map(),
   splits: { term: 0, entries: 0, last: 0 },
   ending: [],
@@ -80,7 +83,7 @@ export function endStamping(turn: Turn, group: Group): void {
   const { revisions, stamping } = group
   group.revisions = null
   if (revisions === null) return
-  for (const call of stamping.writes.values()) call.stamp = null
+  for (const [, call] of stamping.writes.entries()) call.stamp = null
   for (const { write } of retire(revisions)) {
     const call = stamping.writes.get(write)
     if (call !== undefined && !call.done) awaitLeader(turn, group, call)
@@ -97,7 +100,7 @@ export function queueForRevision(turn: Turn, group: Group, call: Call): void {
     awaitLeader(turn, group, call)
     return
   }
-  const write = takeId(turn.state)
+  const write = group.stamping.nextWrite++
   group.stamping.writes.set(write, call)
   group.revisions = queueWrite(group.revisions, { write, ranges: rangesTouched(group, call.request) })
   turn.touched.add(group)

@@ -27,7 +27,7 @@ export const isKept = (task: Task, { code }: KvError): boolean =>
 
 /** What the session's home keeps with the decision, if the write is one of a session. */
 export function answerToKeep(
-  { work: { task }, chosen, refused: error, ...running }: Running,
+  { work: { task }, chosen, refused: error, parts }: Running,
   outcome: TransactionOutcome,
 ): { answer?: KeptReply } {
   if (task.kind !== 'op' || task.session === null) return {}
@@ -37,7 +37,7 @@ export function answerToKeep(
       : {}
   assert(chosen !== null, () => 'a transaction commits without a revision')
   const { branches, revision } = chosen
-  const body = encodeReply(replyTo(task.op, running.parts, branches, revision))
+  const body = encodeReply(replyTo(task.op, parts, branches, revision))
   return { answer: toKeep(revision, ok(body)) }
 }
 

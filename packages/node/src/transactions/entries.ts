@@ -123,7 +123,7 @@ function remembering(
     return { task, remembered: null, commit: () => undefined }
   const { shard } = machine
   assert(shard !== null, () => 'a transaction is applied without a state machine')
-  const revisions: ShardRevisions = { ...machine.revisions, transactions }
+  const revisions: ShardRevisions = { mode: machine.revisions.mode, transactions }
   return {
     task,
     remembered: summedRevisions(revisions, shard.revisions, shard.checksum),
@@ -165,7 +165,7 @@ function prepareEntry(
   return remembering(machine, state, {
     kind: 'prepare',
     work,
-    reply: judgement => ({ kind: 'voted', vote: { index, judgement, ...vote } }),
+    reply: judgement => ({ kind: 'voted', vote: { kind: 'prepared', after: vote.after, index, judgement } }),
   })
 }
 

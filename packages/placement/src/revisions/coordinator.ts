@@ -46,6 +46,14 @@ interface Step {
   readonly orders: readonly CoordinatorOrder[]
 }
 
+const inPhase = ({ id, age, primary, participants }: Coordinator, phase: CoordinatorPhase): Coordinator => ({
+  id,
+  age,
+  primary,
+  participants,
+  phase,
+})
+
 /** `participants` are the groups touched, the primary first. */
 export function beginTransaction(
   id: TransactionId,
@@ -79,9 +87,9 @@ export function voteArrived(coordinator: Coordinator, group: GroupId, vote: Vote
       const voted = [...phase.voted, group]
       const after = Math.max(phase.after, vote.after)
       if (!coordinator.participants.every(participant => voted.includes(participant)))
-        return { coordinator: { ...coordinator, phase: { kind: 'preparing', voted, after } }, orders: [] }
+        return { coordinator: inPhase(coordinator, { kind: 'preparing', voted, after }), orders: [] }
       return {
-        coordinator: { ...coordinator, phase: { kind: 'asking', after } },
+        coordinator: inPhase(coordinator, { kind: 'asking', after }),
         orders: [{ kind: 'askRevision' }],
       }
     }
@@ -115,7 +123,7 @@ export function giveUp(coordinator: Coordinator): Step {
 
 function decide(coordinator: Coordinator, outcome: TransactionOutcome): Step {
   return {
-    coordinator: { ...coordinator, phase: { kind: 'deciding', outcome } },
+    coordinator: inPhase(coordinator, { kind: 'deciding', outcome }),
     orders: [{ kind: 'decide', group: coordinator.primary, outcome }],
   }
 }
@@ -134,11 +142,11 @@ export function recordArrived(
   if (phase.kind === 'ending' || phase.kind === 'over') return { coordinator, orders: [] }
   const outcome =
     recorded ?? (phase.kind === 'deciding' && phase.outcome.kind === 'abort' ? phase.outcome : null)
-  if (outcome === null) return { coordinator: { ...coordinator, phase: { kind: 'over' } }, orders: [] }
+  if (outcome === null) return { coordinator: inPhase(coordinator, { kind: 'over' }), orders: [] }
   const others = coordinator.participants.filter(group => group !== coordinator.primary)
   const waiting = [...others, ...heirs]
   return {
-    coordinator: { ...coordinator, phase: { kind: 'ending', outcome, waiting } },
+    coordinator: inPhase(coordinator, { kind: 'ending', outcome, waiting }),
     orders: [
       { kind: 'answer', outcome },
       ...waiting.map(group => ({ kind: 'end', group, outcome }) as const),
@@ -157,9 +165,9 @@ export function endArrived(coordinator: Coordinator, group: GroupId, heirs: read
   const waiting = [...phase.waiting.filter(other => other !== group), ...heirs]
   const ends = heirs.map(heir => ({ kind: 'end', group: heir, outcome }) as const)
   if (waiting.length > 0)
-    return { coordinator: { ...coordinator, phase: { kind: 'ending', outcome, waiting } }, orders: ends }
+    return { coordinator: inPhase(coordinator, { kind: 'ending', outcome, waiting }), orders: ends }
   return {
-    coordinator: { ...coordinator, phase: { kind: 'over' } },
+    coordinator: inPhase(coordinator, { kind: 'over' }),
     orders: [{ kind: 'forget', group: coordinator.primary }],
   }
 }

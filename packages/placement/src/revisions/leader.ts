@@ -86,6 +86,14 @@ export const electLeader = (term: Term): LeaderRevisions => ({
   splitting: 0,
 })
 
+/** For what changes with every write. In Node.js 20, a spread of a record that a spread has made takes microseconds. */
+export const withWrites = (
+  { term, open, asks, nextAsk, resolves, drains, splitting }: LeaderRevisions,
+  floor: Revision,
+  queued: readonly QueuedWrite[],
+  pending: readonly Pending[],
+): LeaderRevisions => ({ term, open, floor, queued, asks, nextAsk, pending, resolves, drains, splitting })
+
 /** The no-op of the term is applied; `highest` is the greatest revision applied in the shard so far. */
 export const openLeader = (leader: LeaderRevisions, highest: Revision): LeaderRevisions => ({
   ...leader,

@@ -1,5 +1,5 @@
 import { assert, LIMITS, type Revision, type Term, type TransactionId } from '@kvorum/model'
-import type { LeaderRevisions, Pending, QueuedWrite } from './leader.js'
+import { withWrites, type LeaderRevisions, type Pending, type QueuedWrite } from './leader.js'
 import { isPrepared, locksOn, type Transactions } from './transactions.js'
 
 /** Goes to the oracle. The answer is for this term of this group only. */
@@ -16,10 +16,8 @@ export interface RevisionBlock {
   readonly count: number
 }
 
-export const queueWrite = (leader: LeaderRevisions, write: QueuedWrite): LeaderRevisions => ({
-  ...leader,
-  queued: [...leader.queued, write],
-})
+export const queueWrite = (leader: LeaderRevisions, write: QueuedWrite): LeaderRevisions =>
+  withWrites(leader, leader.floor, [...leader.queued, write], leader.pending)
 
 /**
  * Asks revisions for the writes that have arrived: for them alone, never for writes to come. A number given to a
@@ -88,11 +86,11 @@ export function askFailed(leader: LeaderRevisions, ask: number): LeaderRevisions
 }
 
 /** A revision was applied here: a write of this leader or of another, or a transaction. */
-export const revisionApplied = (leader: LeaderRevisions, revision: Revision): LeaderRevisions => ({
-  ...leader,
-  floor: Math.max(leader.floor, revision),
-  pending: leader.pending.filter(pending => pending.revision !== revision),
-})
+export function revisionApplied(leader: LeaderRevisions, revision: Revision): LeaderRevisions {
+  const at = leader.pending.findIndex(other => other.revision === revision)
+  const pending = at < 0 ? leader.pending : leader.pending.toSpliced(at, 1)
+  return withWrites(leader, Math.max(leader.floor, revision), leader.queued, pending)
+}
 
 /**
  * A stamped entry met locks at apply, those of `behind`. Its revision is burnt: others have gone on since. The command

@@ -48,6 +48,16 @@ export interface EndedOfCoordinator {
 
 export const NO_TRANSACTIONS: Transactions = { prepared: [], records: [], ended: [] }
 
+/** In place of a spread, which is slow for a record that changes with every entry. */
+const changed = (
+  state: Transactions,
+  {
+    prepared = state.prepared,
+    records = state.records,
+    ended = state.ended,
+  }: Partial<Omit<Transactions, 'frozen'>>,
+): Transactions => (state.frozen ? { prepared, records, ended, frozen: true } : { prepared, records, ended })
+
 export const sameTransaction = (a: TransactionId, b: TransactionId): boolean =>
   a.sequence === b.sequence && a.coordinator === b.coordinator
 
@@ -153,7 +163,7 @@ export function applyPrepare(
     const dies = holders.some(holder => compareAges(holder.age, age) < 0)
     return { state, vote: dies ? { kind: 'die' } : { kind: 'wait', behind: holders.map(other => other.id) } }
   }
-  return { state: { ...state, prepared: [...state.prepared, own] }, vote: { kind: 'prepared', after } }
+  return { state: changed(state, { prepared: [...state.prepared, own] }), vote: { kind: 'prepared', after } }
 }
 
 /** Negative when `a` is older. Total: no two transactions have one id. */
@@ -185,10 +195,10 @@ export function applyDecision(state: Transactions, id: TransactionId, wanted: Tr
     wanted.kind === 'abort' || preparedOf(state, id) !== undefined,
     () => `transaction ${id.sequence} commits, but its primary has not prepared it`,
   )
-  const ended = endHere(state, id)
-  const participants = ended.released?.participants ?? []
-  const records = [...state.records, { id, outcome: wanted, participants, heirs: ended.heirs }]
-  return { outcome: wanted, ...ended, state: { ...ended.state, records } }
+  const { state: ended, released, heirs } = endHere(state, id, wanted)
+  const participants = released?.participants ?? []
+  const records = [...state.records, { id, outcome: wanted, participants, heirs }]
+  return { state: changed(ended, { records }), released, outcome: wanted, heirs }
 }
 
 /** The outcome, as the primary's record has it, is applied in another participant. */
@@ -198,11 +208,11 @@ export function applyOutcome(state: Transactions, id: TransactionId, outcome: Tr
     outcome.kind === 'abort' || preparedOf(state, id) !== undefined,
     () => `transaction ${id.sequence} commits in a shard that has not prepared it`,
   )
-  return { outcome, ...endHere(state, id) }
+  return endHere(state, id, outcome)
 }
 
 /** The locks go, the end is remembered; also of an abort that comes before its prepare, which is then refused. */
-function endHere(state: Transactions, id: TransactionId): Omit<Ended, 'outcome'> {
+function endHere(state: Transactions, id: TransactionId, outcome: TransactionOutcome): Ended {
   const released = preparedOf(state, id) ?? null
   const heirs = released?.heirs ?? []
   const prepared = without(state.prepared, released)
@@ -212,7 +222,7 @@ function endHere(state: Transactions, id: TransactionId): Omit<Ended, 'outcome'>
   const at = earlier.findLastIndex(({ sequence }) => sequence <= id.sequence) + 1
   const ended = earlier.toSpliced(at, 0, { sequence: id.sequence, heirs })
   const mine = { coordinator: id.coordinator, below: known?.below ?? 0, ended }
-  return { state: { ...state, prepared, ended: [...others, mine] }, released, heirs }
+  return { state: changed(state, { prepared, ended: [...others, mine] }), released, outcome, heirs }
 }
 
 /** The list itself where it has no such item. */
@@ -229,10 +239,8 @@ function heirsOf(state: Transactions, id: TransactionId): readonly GroupId[] {
  * Every participant has applied the outcome, heirs included: the record goes. Forgotten earlier, a participant that
  * still holds locks asks in vain, or is told of an abort where others have committed.
  */
-export const forgetRecord = (state: Transactions, id: TransactionId): Transactions => ({
-  ...state,
-  records: without(state.records, recordOf(state, id)),
-})
+export const forgetRecord = (state: Transactions, id: TransactionId): Transactions =>
+  changed(state, { records: without(state.records, recordOf(state, id)) })
 
 /**
  * The coordinator prepares nothing below `below` any more: single ends need not be kept. It may say so while older ones
@@ -246,5 +254,5 @@ export function acknowledgeEnds(state: Transactions, coordinator: Incarnation, b
   const known = state.ended.find(other => other.coordinator === coordinator)
   const ended = (known?.ended ?? []).filter(({ sequence, heirs }) => sequence >= below || heirs.length > 0)
   const mine = { coordinator, below: Math.max(below, known?.below ?? 0), ended }
-  return { ...state, ended: [...without(state.ended, known), mine] }
+  return changed(state, { ended: [...without(state.ended, known), mine] })
 }
