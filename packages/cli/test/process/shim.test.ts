@@ -79,10 +79,10 @@ t.test(
   'libuv’s pool has its size before anything uses it',
   { skip: process.platform !== 'linux' },
   async t => {
-    const count = `const { pbkdf2 } = require('crypto')
-    process.once('beforeExit', () => {
-      for (let i = 0; i < 32; i++) pbkdf2('', '', 20000, 64, 'sha512', () => {})
-      setImmediate(() => console.log('threads', require('fs').readdirSync('/proc/self/task').length))
+    // libuv starts all its threads for the first job. Nothing here may wait, because the command exits on a timer.
+    const count = `process.once('exit', () => {
+      require('fs').stat('.', () => {})
+      console.log('threads', require('fs').readdirSync('/proc/self/task').length)
     })
     require(${JSON.stringify(SHIM)})`
     const threads = async (size?: string): Promise<number> => {
