@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Random } from '@kvorum/sim'
 import type { ServerProcess } from '../process/serverProcess.js'
 import { holds } from '../process/until.js'
@@ -70,12 +71,16 @@ export const fillDisk: Fault = async (rig, node) => {
 }
 
 /** A member must exit after an I/O error, because it cannot know what is on its disk. */
-async function exitsAfter(node: ServerProcess, breakDisk: () => unknown): Promise<void> {
+async function exitsAfter(
+  node: ServerProcess,
+  breakDisk: () => unknown,
+  reason = /The disk failed: .*(EIO|LEVEL_IO_ERROR)/,
+): Promise<void> {
   const from = node.log.length
   node.expectEnd()
   await breakDisk()
   if ((await node.ended()) === 0) throw new Error(`${node.plan.name} exited with status 0 after an I/O error`)
-  await node.logged(/The disk failed: .*(EIO|LEVEL_IO_ERROR)/, from)
+  await node.logged(reason, from)
 }
 
 /** Every read, write and sync fails. */
@@ -98,6 +103,21 @@ const failCalls =
 
 export const failLogWrites: Fault = failCalls('pwrite64,pwritev')
 export const failSyncs: Fault = failCalls('fsync,fdatasync')
+
+/** As if another program took the last free space just after the member had seen that a batch of its state store fits. */
+export const takeLastSpace: Fault = async (rig, node) => {
+  const state = join(node.plan.dataDir, 'store-0', 'state')
+  const logs = readdirSync(state)
+    .filter(name => name.endsWith('.log'))
+    .flatMap(name => ['-P', join(state, name)])
+  const argv = ['-f', '-p', String(node.pid), ...logs, '-e', 'trace=write', '-e', 'inject=write:error=ENOSPC']
+  await exitsAfter(
+    node,
+    () => spawn('strace', argv, { stdio: 'ignore' }),
+    /could not be written: the disk is full/,
+  )
+  return { evidence: 'exited after ENOSPC in its state store', heal: () => rig.start(node) }
+}
 
 /** Seconds: longer than a lease, than a session, and more than a year. */
 const CLOCK_OFFSETS = [10, 3_600, 400 * 86_400]

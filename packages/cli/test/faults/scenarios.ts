@@ -113,6 +113,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       [faults.failDisk, 'leader'],
       [faults.failLogWrites, 'leader'],
       [faults.failSyncs, 'follower'],
+      [faults.takeLastSpace, 'leader'],
     ),
   },
   clocks: { env: settableClock, schedule: strikesOn(faults.shiftClock, 'leader', 'all') },

@@ -4,6 +4,7 @@ import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
 import { Batches } from './batches.js'
 import { cutBack, type CutBatches } from './cutBack.js'
+import { ioError, openError, reasonOf } from './levelErrors.js'
 import { LevelLogs } from './levelLogs.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { Moments, type Moment } from './moments.js'
@@ -261,35 +262,5 @@ export class LevelEngine implements StateEngine {
 
   #assertOpen(): void {
     if (this.#closed) throw new EngineError('closed', 'The state store is closed.')
-  }
-}
-
-const reasonOf = (error: unknown): string => {
-  if (!(error instanceof Error)) return 'unknown error'
-  const { cause } = error
-  const code = cause instanceof Error && 'code' in cause ? cause.code : 'code' in error ? error.code : null
-  return typeof code === 'string' ? code : 'unknown error'
-}
-
-const ioError = (what: 'written' | 'read', error: unknown): EngineError =>
-  error instanceof EngineError
-    ? error
-    : new EngineError('io', `The state store could not be ${what} (${reasonOf(error)}).`, { cause: error })
-
-function openError(location: string, error: unknown): EngineError {
-  if (error instanceof EngineError) return error
-  const reason = reasonOf(error)
-  const cause = { cause: error }
-  switch (reason) {
-    case 'LEVEL_LOCKED':
-      return new EngineError('locked', `Another process uses the state store ${location}.`, cause)
-    case 'LEVEL_CORRUPTION':
-      return new EngineError(
-        'corrupt',
-        `The state store ${location} is damaged; it can be rebuilt from the other members.`,
-        cause,
-      )
-    default:
-      return new EngineError('io', `The state store ${location} could not be opened (${reason}).`, cause)
   }
 }
