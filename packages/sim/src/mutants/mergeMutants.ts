@@ -8,7 +8,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'if (isFrozen(right.machine))',
     replacement: 'if (true)',
     profile: 'merges',
-    seeds: [11],
+    seeds: [4],
   },
   {
     id: 'M68',
@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isFrozen(machine))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [17],
+    seeds: [18],
   },
   {
     id: 'M69',
@@ -26,7 +26,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'takeSession(entry, session);',
     replacement: ';',
     profile: 'merges',
-    seeds: [10],
+    seeds: [13],
   },
   {
     id: 'M70',
@@ -62,7 +62,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isUseless(state, group))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [2],
+    seeds: [4],
   },
   {
     id: 'M74',
@@ -80,7 +80,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'mustAskHome(turn.state, group, call)',
     replacement: 'false',
     profile: 'resends',
-    seeds: [17],
+    seeds: [1],
   },
   {
     id: 'M78',

@@ -98,7 +98,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [29],
+    seeds: [23],
     breaks: 'I39',
   },
   {
@@ -143,7 +143,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 7,
-    seeds: [2],
+    seeds: [9],
     breaks: 'I39',
   },
   {
@@ -173,7 +173,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'shards',
     draw: 7,
-    seeds: [29],
+    seeds: [5],
     breaks: 'I41',
   },
   {
@@ -204,7 +204,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [1],
+    seeds: [5],
   },
   {
     id: 'M64',
@@ -282,7 +282,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isFilling(group) && isAsked(call)',
     replacement: 'isFilling(group) && !isUnchecked(group) && isAsked(call)',
     profile: 'catchUps',
-    seeds: [13],
+    seeds: [21],
   },
   {
     id: 'M82',
