@@ -132,8 +132,9 @@ function takeProposing(turn: Turn, group: Group): Call[] {
   const { proposing } = group
   group.proposing = []
   const ready: Call[] = []
-  const first = proposing.some(({ request }) => request.kind === 'transaction') ? firstInLine(group) : []
-  for (const call of proposing) {
+  const hasTransaction = proposing.some(({ request }) => request.kind === 'transaction')
+  const first = hasTransaction ? firstInLine(group) : []
+  for (const call of hasTransaction ? stampedFirst(proposing) : proposing) {
     if (call.done) stampUnused(group, call)
     else if (call.request.kind === 'transaction' && diesBehindWaiting(turn, group, call)) continue
     else if (call.request.kind === 'transaction' && !mayBeProposed(group, call.request, first))
@@ -146,6 +147,15 @@ function takeProposing(turn: Turn, group: Group): Call[] {
   }
   return ready
 }
+
+/**
+ * The floor rises for a commit only when that is proposed, so a write of the same turn may have got a lower revision. Behind the
+ * commit it would overwrite a newer value. In front of it, it meets the lock and asks again.
+ */
+const stampedFirst = (calls: readonly Call[]): Call[] => [
+  ...calls.filter(({ stamp }) => stamp !== null),
+  ...calls.filter(({ stamp }) => stamp === null),
+]
 
 /** The shard was frozen while the write waited for its revision. Its entry would be refused, and might outlast the merge. */
 function turnAway(turn: Turn, group: Group, call: Call): void {
