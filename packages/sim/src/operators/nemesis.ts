@@ -10,6 +10,7 @@ import type { Strike } from '../plan/plan.js'
 import type { Recurring } from '../plan/swarm.js'
 import { damageSector, flipBit } from './logDamage.js'
 import { damageRows } from './rowDamage.js'
+import { mayHaveOnlyCopy } from './onlyCopy.js'
 
 /** Does to the cluster what the seed drew, until it is told to stop; `heal` undoes all of it. */
 export class Nemesis {
@@ -240,6 +241,7 @@ export class Nemesis {
     const { nodes: founders, oracle } = plan.swarm.cluster
     // Those who were added later may have nothing yet.
     if (founders < 3 || nodes.length < 3 || !isAlone) return
+    if (mayHaveOnlyCopy(this.#cluster, node)) return
     const done = damageRows(node.engine, this.#random, oracle)
     if (done === null) return
     node.engine = done.engine
