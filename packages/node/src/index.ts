@@ -21,6 +21,7 @@ export {
 } from './state/maintenance.js'
 export { REFUSAL_SENTENCES } from './members/identity.js'
 export { isSettled, joinAnswer } from './members/joining.js'
+export { newcomerBootstrap } from './members/newcomerBootstrap.js'
 export { mendLogs, type DamagedGroup, type DamagedLog } from './replicas/mending.js'
 export { needsTurn } from './quiet.js'
 export type { Group, NodeState } from './state/state.js'

@@ -32,9 +32,9 @@ import {
   createNode,
   firstTurn,
   needsTurn,
+  newcomerBootstrap,
   NO_MAINTENANCE,
   turn,
-  votersOf,
   foundingMeta,
   type Bootstrap,
   type Input,
@@ -128,20 +128,7 @@ export class MiniCluster {
   join(answer: JoinAnswer, level: Level = LEVEL): MiniNode {
     if (answer.kind !== 'member') throw new Error(answer.kind === 'refused' ? answer.reason : 'not yet')
     const { node: id } = answer
-    const bootstrap: Bootstrap = {
-      nodes: answer.members.map(({ node, peerUrls }) => ({
-        id: node,
-        name: '',
-        peerUrls,
-        clientUrls: [],
-        learner: false,
-        serverVersion: '',
-      })),
-      metaConfig: votersOf([]),
-      shards: answer.shards.map(shard => ({ ...shard, replicas: [] })),
-      joined: replicaId(answer.replica),
-      level: answer.level,
-    }
+    const bootstrap = newcomerBootstrap(answer, { hasRunBefore: false })
     const levels = this.nodes.map(({ options }) => options.level ?? LEVEL)
     levels[Number(id) - 1] = level
     const newcomer = new MiniNode(this, id, bootstrap, { ...this.#options, levels })
@@ -231,7 +218,7 @@ export class MiniNode {
 
   readonly cluster: MiniCluster
   readonly id: NodeId
-  readonly bootstrap: Bootstrap
+  bootstrap: Bootstrap
   options: NodeOptions
 
   constructor(

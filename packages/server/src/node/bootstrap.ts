@@ -35,7 +35,7 @@ export function bootstrapOf({
 }
 
 /** A member of which no more is known than where it is reached. */
-export const notStarted = (id: NodeId, peerUrls: readonly string[]): NodeRecord => ({
+const notStarted = (id: NodeId, peerUrls: readonly string[]): NodeRecord => ({
   id,
   name: '',
   peerUrls,

@@ -1,11 +1,10 @@
 import type { Incarnation, JoinAnswer } from '@kvorum/model'
-import { votersOf } from '@kvorum/node'
+import { newcomerBootstrap } from '@kvorum/node'
 import { askToJoin } from '@kvorum/peer'
 import type { ServerConfig } from '../config/config.js'
 import type { DirectoryIdentity } from '../founding/founders.js'
 import { StartError, type NodeSetup } from '../wiring.js'
 import { addressOf } from './address.js'
-import { notStarted } from './bootstrap.js'
 import type { Place } from './place.js'
 
 type Told = Extract<JoinAnswer, { kind: 'member' }>
@@ -37,7 +36,7 @@ export async function newcomer(setup: NodeSetup, directory: DirectoryIdentity | 
         'use an empty directory.',
     )
   }
-  return placeOf(answer)
+  return placeOf(answer, directory)
 }
 
 /**
@@ -47,23 +46,17 @@ export async function newcomer(setup: NodeSetup, directory: DirectoryIdentity | 
 export async function placeAmongRunning(setup: NodeSetup): Promise<Place | null> {
   const others = othersOf(setup.config)
   const answer = others.length === 0 ? null : await askMembers(setup, others, null, LOOK_FIRST_MS)
-  return answer === null ? null : placeOf(answer)
+  return answer === null ? null : placeOf(answer, null)
 }
 
 const othersOf = ({ initialCluster, advertisePeerUrls }: ServerConfig): readonly string[] =>
   initialCluster.flatMap(({ peerUrls }) => peerUrls).filter(url => !advertisePeerUrls.includes(url))
 
-function placeOf(answer: Told): Place {
+function placeOf(answer: Told, directory: DirectoryIdentity | null): Place {
   return {
     cluster: answer.cluster,
     self: answer.node,
-    bootstrap: {
-      nodes: answer.members.map(({ node, peerUrls }) => notStarted(node, peerUrls)),
-      metaConfig: votersOf([]),
-      shards: answer.shards.map(shard => ({ ...shard, replicas: [] })),
-      joined: answer.replica,
-      level: answer.level,
-    },
+    bootstrap: newcomerBootstrap(answer, { hasRunBefore: directory !== null }),
   }
 }
 

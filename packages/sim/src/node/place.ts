@@ -72,21 +72,6 @@ function metaRowIn(engine: MemoryEngine): MetaRow | 'damaged' | null {
   }
 }
 
-export const placeByAnswer = (answer: Extract<JoinAnswer, { kind: 'member' }>): Bootstrap => ({
-  nodes: answer.members.map(({ node, peerUrls }) => ({
-    id: node,
-    name: '',
-    peerUrls,
-    clientUrls: [],
-    learner: false,
-    serverVersion: '',
-  })),
-  metaConfig: votersOf([]),
-  shards: answer.shards.map(shard => ({ ...shard, replicas: [] })),
-  joined: answer.replica,
-  level: answer.level,
-})
-
 type Decided = Exclude<JoinAnswer, { readonly kind: 'later' }>
 
 /** Asks again and again, for as long as it waits for that, until somebody can tell. */

@@ -1,11 +1,11 @@
 import { incarnation, type BootIdentity, type JoinRequest } from '@kvorum/model'
-import type { Bootstrap, PersistOrder } from '@kvorum/node'
+import { newcomerBootstrap, type Bootstrap, type PersistOrder } from '@kvorum/node'
 import { createLog, recover, type Recovered } from '@kvorum/storage'
 import { Failure } from '../invariants/failure.js'
 import type { DiskQueue } from './diskQueue.js'
 import { LogJobs, mendingOf, repair } from './logJobs.js'
 import { CLUSTER } from './nodeConfig.js'
-import { askToJoin, placeByAnswer, placeOf } from './place.js'
+import { askToJoin, placeOf } from './place.js'
 import type { Recoveries } from './recoveries.js'
 import type { SimNode } from './simNode.js'
 
@@ -96,7 +96,8 @@ export class Start {
     const { life } = node
     const waits = (): boolean => node.life === life && node.status === 'recovering'
     askToJoin(node.config, own, node.world.schedule, waits, answer => {
-      if (answer.kind === 'member') this.#open(recovered, placeByAnswer(answer))
+      if (answer.kind === 'member')
+        this.#open(recovered, newcomerBootstrap(answer, { hasRunBefore: recovered.kind === 'recovered' }))
       else {
         this.#events.turnedAway(answer.reason)
         this.#events.ended('failed')
