@@ -373,4 +373,24 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 12,
     found: 'a watch waited for the snapshot of a replica although other members could serve it',
   },
+  {
+    seed: 430001,
+    profile: 'faultless',
+    draw: 12,
+    found: 'a write was proposed behind a commit of the same turn that had a higher revision',
+  },
+  {
+    seed: 430005,
+    profile: 'merges',
+    draw: 12,
+    found:
+      'a member that restarted while it joined overlooked its replica of a shard that was merged meanwhile',
+  },
+  {
+    seed: 430037,
+    profile: 'merges',
+    draw: 12,
+    found:
+      'the only copy of a shard was damaged while the other replicas waited for a snapshot (a limit of the store)',
+  },
 ]

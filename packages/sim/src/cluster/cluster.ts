@@ -154,6 +154,7 @@ export class Cluster {
       joins,
       electionTimeoutMs,
       heartbeatMs,
+      slowTurnMax: plan.swarm.faults.slowTurnMax ?? 0,
       limits: plan.limits,
       longCommand: plan.longCommand,
       maintenance: plan.maintenance,

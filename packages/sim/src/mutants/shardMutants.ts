@@ -302,5 +302,23 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'shards',
     seeds: [1],
   },
+  {
+    id: 'M85',
+    title: 'a write is proposed behind a commit of the same turn that has a higher revision',
+    file: 'node/dist/settle.js',
+    text: 'stampedFirst(proposing)',
+    replacement: 'proposing',
+    profile: 'faultless',
+    seeds: [430001],
+  },
+  {
+    id: 'M86',
+    title: 'a member that restarts while it joins does not look for the shards that it has',
+    file: 'node/dist/members/newcomerBootstrap.js',
+    text: 'mapChanged: hasRunBefore',
+    replacement: 'mapChanged: false',
+    profile: 'merges',
+    seeds: [430005],
+  },
   ...MERGE_MUTANTS,
 ]

@@ -11,6 +11,7 @@ import {
 import type { LongCommandBound } from '@kvorum/machine'
 import type { BalanceOptions, Bootstrap, MaintenanceOptions, NodeLimits, NodeOptions } from '@kvorum/node'
 import type { LogOptions } from '@kvorum/storage'
+import type { Micros } from '../determinism/schedule.js'
 import type { Station } from '../network/partition.js'
 import type { Addresses } from './addresses.js'
 import { checksum } from './storedState.js'
@@ -29,6 +30,7 @@ export interface NodeConfig {
   readonly joins: Joins | null
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
+  readonly slowTurnMax?: Micros
   readonly limits: NodeLimits
   readonly longCommand: LongCommandBound
   readonly maintenance: MaintenanceOptions

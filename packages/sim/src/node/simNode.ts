@@ -321,6 +321,8 @@ export class SimNode {
     const view = this.#view!
     const orders = take({ now: this.clock.monotonic(), wall: this.clock.wall(), inputs })
     this.#busyUntil = schedule.now + 10 + 2 * inputs.length
+    const { slowTurnMax = 0 } = this.config
+    if (slowTurnMax > 0) this.#busyUntil += this.random.int(0, slowTurnMax)
     for (const note of orders.notes) {
       this.world.noted(note)
       this.#note(note.level, `${note.text} ${JSON.stringify(note.facts)}`)

@@ -6,6 +6,7 @@ import {
   withBrokenDisks,
   withCatchUps,
   withExpiries,
+  withLongTurns,
   withMerges,
   withoutFaults,
   withPairs,
@@ -65,6 +66,7 @@ export type ProfileName =
   | 'shortLogs'
   | 'catchUps'
   | 'faultless'
+  | 'busy'
   | 'stalls'
   | 'overload'
 
@@ -310,6 +312,8 @@ export function applyProfile(
       return sharded(withCatchUps, ['shards'])
     case 'faultless':
       return sharded(withoutFaults, ['links'])
+    case 'busy':
+      return sharded(withLongTurns, ['shards', 'moves', 'merges', 'resends', 'members', 'elections'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
@@ -496,4 +500,5 @@ export const PROFILES: readonly ProfileName[] = [
   'shortLogs',
   'catchUps',
   'faultless',
+  'busy',
 ]

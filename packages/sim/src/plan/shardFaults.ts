@@ -246,3 +246,21 @@ export const withoutFaults: ShardFaults = (base, random) => {
     faults: { ...faults, links: { ...faults.links, ...spikes }, cutLink: NEVER },
   }
 }
+
+/** As on a loaded machine, many inputs share a turn: each meets what the others have queued, and nobody has carried out yet. */
+export const withLongTurns: ShardFaults = (base, random) => {
+  const { cluster, tuning, workload, faults } = lighten(base, random)
+  return {
+    ...base,
+    cluster,
+    // Each page and chunk takes a turn.
+    tuning: { ...tuning, pageRowsMax: 100, pageBytesMax: 100_000, snapshotChunkBytes: 100_000 },
+    workload: { ...workload, clients: 16, rate: 200, safetyTime: 8 * SECOND },
+    faults: {
+      ...faults,
+      // Uneven, so that an answer is overtaken by what a later one has caused.
+      links: { ...CALM_LINK, delayMean: MILLISECOND, spikeChance: 0.1, spikeMax: 20 * MILLISECOND },
+      slowTurnMax: random.pick([3, 10]) * MILLISECOND,
+    },
+  }
+}

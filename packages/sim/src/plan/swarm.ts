@@ -168,6 +168,8 @@ export interface Recurring {
 }
 
 export interface FaultOptions {
+  /** A turn of a node takes up to so much longer. Absent: it does not. */
+  readonly slowTurnMax?: Micros
   readonly links: LinkFaults
   readonly partition: Recurring & { readonly kinds: readonly PartitionKind[] }
   readonly clog: Recurring
