@@ -45,7 +45,7 @@ export async function connect(options: ConnectOptions): Promise<Connection> {
         }),
     rangeStream: request => explainedStream(rangePieces(client, request), options),
     watch: (request, control) => explainedStream(watchResponses(client, request, control), options),
-    keepAlive: lease => explainedStream(keepAliveResponses(client, lease), options),
+    keepAlive: (lease, firstMs = 0) => explainedStream(keepAliveResponses(client, lease, firstMs), options),
     snapshot: () => explainedStream(snapshotResponses(client), options),
     fetchPast: request => explainedStream(pastResponses(client, request), options),
     lock: (name, lockOptions) => (locking ??= new KvorumClient(settings)).lock(name, lockOptions),

@@ -58,8 +58,11 @@ export interface Connection {
   rangeStream(request: Init<pb.RangeRequest>): AsyncIterable<pb.RangeResponse>
   /** Responses with events, with progress, or with the cancellation that ends it; survives a lost server. */
   watch(request: Init<pb.WatchCreateRequest>, control?: WatchControl): AsyncIterable<pb.WatchResponse>
-  /** Renews at once, and again each time a third of the TTL has passed, until the caller stops reading. */
-  keepAlive(lease: LeaseId): AsyncIterable<pb.LeaseKeepAliveResponse>
+  /**
+   * Renews at once, and again each time a third of the TTL has passed, until the caller stops reading; survives a lost server.
+   * `firstMs`: for how long the first renewal is retried. Default: not at all.
+   */
+  keepAlive(lease: LeaseId, firstMs?: number): AsyncIterable<pb.LeaseKeepAliveResponse>
   /** Waits for its turn; an election is a lock with a value. */
   lock(name: Uint8Array, options: Required<LockOptions>): Promise<HeldLock>
   /** A backup of everything the server knows, in pieces. */

@@ -44,9 +44,10 @@ export async function* watchResponses(
   }
 }
 
+const isRetryable = (error: unknown): error is KvorumError => error instanceof KvorumError && error.retryable
+
 /** Nobody to connect to at all is worth telling; a server that went away under a stream is not. */
-const isLostServer = (error: unknown): boolean =>
-  error instanceof KvorumError && error.retryable && error.code !== 'ERR_KV_NOT_CONNECTED'
+const isLostServer = (error: unknown): boolean => isRetryable(error) && error.code !== 'ERR_KV_NOT_CONNECTED'
 
 function newerThan(response: pb.WatchResponse, next: number): pb.WatchResponse | null {
   if (response.events.length === 0) return response
@@ -54,19 +55,55 @@ function newerThan(response: pb.WatchResponse, next: number): pb.WatchResponse |
   return events.length === 0 ? null : { ...response, events }
 }
 
-/** Renewals of one lease, the first at once; ends when the lease is gone (its response has TTL 0). */
+export interface Clock {
+  /** Milliseconds that never go back. */
+  readonly now: () => number
+  readonly sleep: (ms: number) => Promise<void>
+}
+
+const REAL_CLOCK: Clock = { now: () => performance.now(), sleep }
+
+/**
+ * Renewals of one lease, the first at once; ends when the lease is gone (its response has TTL 0). After a lost server or leader
+ * it tries again: for `firstMs` before the first renewal, and later for as long as the last renewal lasts.
+ */
 export async function* keepAliveResponses(
   source: StreamSource,
   lease: LeaseId,
+  firstMs: number,
+  clock: Clock = REAL_CLOCK,
+): AsyncGenerator<pb.LeaseKeepAliveResponse, void, undefined> {
+  let deadline = clock.now() + firstMs
+  let mayRetry = isLostServer
+  for (;;) {
+    try {
+      for await (const response of renewalsAtOneServer(source, lease, clock)) {
+        deadline = clock.now() + response.TTL * 1000
+        mayRetry = isRetryable
+        yield response
+      }
+      return
+    } catch (error) {
+      if (!mayRetry(error) || clock.now() >= deadline) throw error
+    }
+    await clock.sleep(RETRY_MS)
+  }
+}
+
+async function* renewalsAtOneServer(
+  source: StreamSource,
+  lease: LeaseId,
+  clock: Clock,
 ): AsyncGenerator<pb.LeaseKeepAliveResponse, void, undefined> {
   const stream = await source.stream('etcdserverpb.Lease/LeaseKeepAlive')
   stream.send({ ID: lease })
   for await (const response of stream) {
     yield response
     if (response.TTL <= 0) return
-    await sleep((response.TTL * 1000) / 3)
+    await clock.sleep((response.TTL * 1000) / 3)
     stream.send({ ID: lease })
   }
+  throw new KvorumError('ERR_KV_UNAVAILABLE', 'the server closed the keep-alive stream', { retryable: true })
 }
 
 /** A range in pieces of one revision; the last one has the header and the count. */

@@ -2,10 +2,12 @@ import t from 'tap'
 import { KvorumError, type RawStream } from '@kvorum/client'
 import { leaseId } from '@kvorum/model'
 import { codec, type pb } from '@kvorum/protocol'
-import { keepAliveResponses, watchResponses, type StreamSource } from '#src/streams.js'
+import { keepAliveResponses, watchResponses, type Clock, type StreamSource } from '#src/streams.js'
 import { pair } from './fakes.js'
 
 const LOST = new KvorumError('ERR_KV_UNAVAILABLE', 'connection dropped', { retryable: true })
+const NOBODY = new KvorumError('ERR_KV_NOT_CONNECTED', 'no server can be reached', { retryable: true })
+const DENIED = new KvorumError('ERR_KV_PERMISSION_DENIED', 'no')
 
 /** Streams that answer from a script, one after the other; an Error is how a stream ends. */
 function source(
@@ -78,8 +80,7 @@ t.test('a watch without events goes on from where it was created', async t => {
 })
 
 t.test('a watch fails where waiting does not help', async t => {
-  const nobody = new KvorumError('ERR_KV_NOT_CONNECTED', 'no server can be reached', { retryable: true })
-  for (const error of [nobody, new KvorumError('ERR_KV_PERMISSION_DENIED', 'no')]) {
+  for (const error of [NOBODY, DENIED]) {
     const { source: streams, sent } = source('etcdserverpb.WatchResponse', [error])
     t.equal((await collect(watchResponses(streams, { key: Buffer.from('k') }))).failure, error)
     t.equal(sent.length, 1)
@@ -91,12 +92,38 @@ t.test('a watch fails where waiting does not help', async t => {
   t.match(responses, [{ created: true, canceled: true }], 'a refusal is handed on')
 })
 
-t.test('a lease is renewed until it is gone', async t => {
-  const { source: streams, sent } = source('etcdserverpb.LeaseKeepAliveResponse', [
-    [{ ID: '7', TTL: '1' }, { ID: '7' }],
-  ])
+/** Renews lease 7, with a second for the first answer, on a clock that only sleeping moves. */
+async function renew(...scripts: Parameters<typeof source>[1]) {
+  const { source: streams, sent } = source('etcdserverpb.LeaseKeepAliveResponse', scripts)
+  let now = 0
+  const clock: Clock = { now: () => now, sleep: async ms => void (now += ms) }
   const ttls: number[] = []
-  for await (const { TTL } of keepAliveResponses(streams, leaseId(7n))) ttls.push(TTL)
-  t.strictSame(ttls, [1, 0])
+  let failure: unknown = null
+  try {
+    for await (const { TTL } of keepAliveResponses(streams, leaseId(7n), 1_000, clock)) ttls.push(TTL)
+  } catch (error) {
+    failure = error
+  }
+  return { ttls, failure, sent, now }
+}
+
+const [RENEWED, GONE] = [{ ID: '7', TTL: '3' }, { ID: '7' }]
+
+t.test('a lease is renewed until it is gone', async t => {
+  const { ttls, sent } = await renew([RENEWED, GONE])
+  t.strictSame(ttls, [3, 0])
   t.strictSame(sent, [[{ ID: 7n }, { ID: 7n }]], 'one request per answer')
+})
+
+t.test('renewals go on after a lost server, a closed stream and a restart of all servers', async t => {
+  const { ttls, failure } = await renew([LOST], [RENEWED, LOST], [RENEWED], NOBODY, [RENEWED, GONE])
+  t.strictSame([ttls, failure], [[3, 3, 3, 0], null])
+})
+
+t.test('renewals fail where waiting does not help', async t => {
+  const always = Array.from({ length: 50 }, () => [LOST])
+  t.has(await renew([RENEWED, LOST], ...always), { failure: LOST, now: 3_000 }, 'the TTL has passed')
+  t.has(await renew(...always), { failure: LOST, now: 1_000 }, 'there is no first answer')
+  t.has(await renew(NOBODY), { failure: NOBODY, now: 0 }, 'no server was ever reached')
+  t.has(await renew([RENEWED, DENIED]), { failure: DENIED, now: 1_000 })
 })

@@ -27,6 +27,16 @@ const TOKEN_REFUSED: ReadonlySet<string> = new Set([
 /** What the choice of servers asks in the background: a few things of each. */
 const ASIDES_MAX = 1_000
 
+/**
+ * Streams that answer one request. Like a read, they wait for an election if they need a leader at all, and a leader that is lost
+ * later does not end them.
+ */
+const DOWNLOADS: ReadonlySet<string> = new Set([
+  METHODS.snapshot.path,
+  METHODS.rangeStream.path,
+  '/kvorum.v1.Past/Fetch',
+])
+
 const refusesToken = (details: string): boolean => TOKEN_REFUSED.has(details)
 
 /** As the reason for which a watch was canceled gives a status: `rpc error: code = ... desc = ...`. */
@@ -136,8 +146,7 @@ export class Transport {
     const headers = await this.#session.headers()
     if (this.closed) throw closedError()
     const metadata = metadataOf(headers)
-    // A member without a leader can still be backed up.
-    if (method.path !== METHODS.snapshot.path) metadata.set('hasleader', 'true')
+    if (!DOWNLOADS.has(method.path)) metadata.set('hasleader', 'true')
     const stream = endpoint.client.makeBidiStreamRequest<Init<Request>, Response>(
       method.path,
       method.encode,

@@ -156,7 +156,7 @@ const keepAlive = defineClientCommand<typeof KEEP_FLAGS, KeepAlive>({
   run: (io, globals, { id, once }) =>
     withConnection(io, globals, async connection => {
       const out = createPrinter(io, globals)
-      for await (const response of connection.keepAlive(id)) {
+      for await (const response of connection.keepAlive(id, globals['command-timeout'])) {
         if (response.TTL <= 0) return gone(io, out, id, once)
         printKeepAlive(out, response)
         if (once) break

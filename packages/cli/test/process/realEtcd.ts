@@ -48,7 +48,7 @@ export const etcdctl = (endpoint: string, ...argv: string[]): Promise<Ran> =>
 export const snapshotStatus = (file: string): Promise<Ran> =>
   runProgram(FILE_PROGRAM, ['snapshot', 'status', file])
 
-const PROGRAM = fileURLToPath(new URL('../../../bin/kvorum.js', import.meta.url))
+export const PROGRAM = fileURLToPath(new URL('../../../bin/kvorum.js', import.meta.url))
 
 export const kvorum = (...argv: string[]): Promise<Ran> => runProgram(process.execPath, [PROGRAM, ...argv])
 
