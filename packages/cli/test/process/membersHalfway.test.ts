@@ -11,6 +11,7 @@ t.setTimeout(600_000)
 const GONE = /the member has been permanently removed from the cluster/
 /** The change before it is under way, or nobody knows how this one ended. */
 const AGAIN = /unhealthy cluster|not enough started|timed out|no leader|leader changed/
+const PATIENT = { flags: ['--election-timeout=1500'] }
 
 function clientOf(t: Test, nodes: readonly ServerProcess[], timeoutMs = 20_000): KvorumClient {
   const client = new KvorumClient({ endpoints: nodes.map(({ plan }) => plan.clientUrl), timeoutMs })
@@ -33,14 +34,18 @@ async function undecided(node: ServerProcess): Promise<number> {
 
 /** The change is in the leader's log and nowhere else acknowledged when the leader dies; the others then go on. */
 async function dieHalfway(
+  t: Test,
   cluster: Cluster,
   leader: ServerProcess,
-  ask: () => Promise<unknown>,
+  ask: (client: KvorumClient) => Promise<unknown>,
 ): Promise<void> {
+  // Connects first: without the others, the leader steps down after an election timeout.
+  const client = clientOf(t, [leader], 5_000)
+  await client.members()
   const others = cluster.others(leader)
   await holds('a quiet meta group', async () => (await undecided(leader)) === 0)
   for (const node of others) node.pause()
-  const asked = ask().then(
+  const asked = ask(client).then(
     () => 'done',
     () => 'not known',
   )
@@ -82,11 +87,11 @@ async function agree(t: Test, nodes: readonly ServerProcess[], count: number): P
 t.test(
   'the leader dies in the middle of MemberAdd: asked again, there is one new member, and it joins',
   async t => {
-    const cluster = await Cluster.start(t)
+    const cluster = await Cluster.start(t, PATIENT)
     const leader = await cluster.leader()
     const others = cluster.others(leader)
     const { server, peerUrl } = await cluster.newcomer('n4')
-    await dieHalfway(cluster, leader, () => clientOf(t, [leader], 5_000).addMember([peerUrl]))
+    await dieHalfway(t, cluster, leader, own => own.addMember([peerUrl]))
     leader.start()
     await leader.healthy()
     const client = clientOf(t, others)
@@ -100,12 +105,12 @@ t.test(
 )
 
 t.test('the leader dies in the middle of its own MemberRemove: it is gone, and stays out', async t => {
-  const cluster = await Cluster.start(t)
+  const cluster = await Cluster.start(t, PATIENT)
   const leader = await cluster.leader()
   const others = cluster.others(leader)
   const client = clientOf(t, others)
   const { id } = (await client.members()).find(({ name }) => name === leader.plan.name)!
-  await dieHalfway(cluster, leader, () => clientOf(t, [leader], 5_000).removeMember(id))
+  await dieHalfway(t, cluster, leader, own => own.removeMember(id))
   await untilDone('it to be removed', () => client.removeMember(id), /member not found/)
   await agree(t, others, 2)
   t.ok((await client.put('without', 'it')).revision > 0)

@@ -41,8 +41,9 @@ function runProgram(program: string, argv: readonly string[]): Promise<Ran> {
   })
 }
 
+/** The dial timeout includes the login, which can take more than the usual two seconds on a busy machine. */
 export const etcdctl = (endpoint: string, ...argv: string[]): Promise<Ran> =>
-  runProgram('etcdctl', [`--endpoints=${endpoint}`, ...argv])
+  runProgram('etcdctl', [`--endpoints=${endpoint}`, '--dial-timeout=20s', ...argv])
 
 /** What etcd's own tool for files says of one. */
 export const snapshotStatus = (file: string): Promise<Ran> =>
