@@ -176,7 +176,7 @@ function addMember(
   if (urlTaken(state, peerUrls, null)) return refuse('peerUrlExists')
   if (learner && state.nodes.filter(other => other.learner).length >= learnersMax)
     return refuse('tooManyLearners')
-  const record = { id: node, name: '', peerUrls, clientUrls: [], learner, serverVersion: '' }
+  const record = { ...notStarted(node, peerUrls), learner }
   state.nodes = [...state.nodes, record].sort((a, b) => (a.id < b.id ? -1 : 1))
   const replica = replicaId(membership.nextReplica++)
   const seat = { node, replica, incarnation: NO_INCARNATION, founder: false }
@@ -283,3 +283,13 @@ function readMany<Item>(input: ByteReader, read: () => Item): Item[] {
     throw new MalformedError(`${count} items cannot be in ${input.remaining} bytes`)
   return Array.from({ length: count }, read)
 }
+
+/** A member of which no more is known than where it is reached. */
+export const notStarted = (id: NodeId, peerUrls: readonly string[]): NodeRecord => ({
+  id,
+  name: '',
+  peerUrls,
+  clientUrls: [],
+  learner: false,
+  serverVersion: '',
+})

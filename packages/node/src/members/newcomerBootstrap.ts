@@ -1,4 +1,5 @@
 import type { JoinAnswer } from '@kvorum/model'
+import { notStarted } from '@kvorum/placement'
 import { votersOf } from '../state/groupMachine.js'
 import type { Bootstrap } from '../state/types.js'
 
@@ -12,14 +13,7 @@ export const newcomerBootstrap = (
   answer: Extract<JoinAnswer, { kind: 'member' }>,
   { hasRunBefore }: { readonly hasRunBefore: boolean },
 ): Bootstrap => ({
-  nodes: answer.members.map(({ node, peerUrls }) => ({
-    id: node,
-    name: '',
-    peerUrls,
-    clientUrls: [],
-    learner: false,
-    serverVersion: '',
-  })),
+  nodes: answer.members.map(({ node, peerUrls }) => notStarted(node, peerUrls)),
   metaConfig: votersOf([]),
   shards: answer.shards.map(shard => ({ ...shard, replicas: [] })),
   mapChanged: hasRunBefore,

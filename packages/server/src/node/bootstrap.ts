@@ -1,6 +1,6 @@
-import { groupId, replicaId, type NodeId, type Replica } from '@kvorum/model'
+import { groupId, replicaId, type Replica } from '@kvorum/model'
 import { foundingMeta, type Bootstrap } from '@kvorum/node'
-import { initialPlaces, rangesBetween, type NodeRecord } from '@kvorum/placement'
+import { initialPlaces, notStarted, rangesBetween } from '@kvorum/placement'
 import type { NodeSetup } from '../wiring.js'
 
 /**
@@ -33,13 +33,3 @@ export function bootstrapOf({
     joined: null,
   }
 }
-
-/** A member of which no more is known than where it is reached. */
-const notStarted = (id: NodeId, peerUrls: readonly string[]): NodeRecord => ({
-  id,
-  name: '',
-  peerUrls,
-  clientUrls: [],
-  learner: false,
-  serverVersion: '',
-})
