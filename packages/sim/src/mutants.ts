@@ -5,18 +5,26 @@ import { hunt } from './mutants/hunt.js'
 import { MUTANTS } from './mutants/mutantList.js'
 import { SHARD_MUTANTS } from './mutants/shardMutants.js'
 
-/**
- * `npm run mutants -- [--id M4] [--seeds N] [--fresh]`: shows that the simulator sees. One line per mutant
- * with the seeds it took; one that survives N seeds is a failure of the simulator. `--fresh` forgets the known seeds.
- */
+const USAGE = `Checks that the simulator finds deliberate bugs. The status is 1 if one survives.
+
+npm run mutants -- [flags]
+  --id M4      only this mutant; may be repeated
+  --seeds N    how many seeds to try for each (default: 200)
+  --fresh      do not try the known seeds first`
+
 function main(): number {
   const { values } = parseArgs({
     options: {
       id: { type: 'string', multiple: true },
       seeds: { type: 'string', default: '200' },
       fresh: { type: 'boolean', default: false },
+      help: { type: 'boolean', default: false },
     },
   })
+  if (values.help) {
+    console.log(USAGE)
+    return 0
+  }
   const all = [...MUTANTS, ...SHARD_MUTANTS]
   const wanted = all.filter(({ id }) => values.id === undefined || values.id.includes(id))
   if (wanted.length === 0) throw new Error(`no such mutant: ${values.id?.join(' ')}`)

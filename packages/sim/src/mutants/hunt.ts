@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import type { BuiltCopy } from './builtCopy.js'
-import { NEWEST_DRAW } from '../plan/swarm.js'
-import type { Mutant } from './mutant.js'
+import { USUAL_DRAW, type Mutant } from './mutant.js'
 
 export interface Hunted {
   readonly mutant: Mutant
@@ -56,7 +55,7 @@ const failsByItself = (copy: BuiltCopy, mutant: Mutant, seed: number): boolean =
   simulate(copy, mutant, seed, 1).includes(' failed at ')
 
 function simulate(copy: BuiltCopy, mutant: Mutant, from: number, count: number): string {
-  const { profile, draw = NEWEST_DRAW, virtualSeconds } = mutant
+  const { profile, draw = USUAL_DRAW, virtualSeconds } = mutant
   const length = virtualSeconds === undefined ? [] : ['--virtual-seconds', `${virtualSeconds}`]
   const what = ['--profile', profile, '--draw', `${draw}`, ...length]
   const options = ['--from', `${from}`, '--seeds', `${count}`, ...what, '--until-failure']

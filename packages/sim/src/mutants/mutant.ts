@@ -22,7 +22,7 @@ export interface Mutant extends Patch {
   readonly also?: readonly Patch[]
   /** Under which faults it is looked for. */
   readonly profile: ProfileName
-  /** What can be drawn where it is looked for; absent: everything. */
+  /** What can be drawn where it is looked for; absent: `USUAL_DRAW`. */
   readonly draw?: Draw
   /** Length of the phase with faults, where a part of what is drawn is enough. */
   readonly virtualSeconds?: number
@@ -31,3 +31,6 @@ export interface Mutant extends Patch {
   /** What those seeds find broken; another verdict may be the seed's own, and is compared with a run without the mistake. */
   readonly breaks?: `I${number}` | typeof BY_ITSELF
 }
+
+/** Not the newest one, so that the known seeds stay the runs they were when a draw is added. */
+export const USUAL_DRAW: Draw = 12

@@ -144,7 +144,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'deposed',
     draw: 7,
     seeds: [9],
-    breaks: 'I39',
+    breaks: 'I30',
   },
   {
     id: 'M46',

@@ -14,8 +14,8 @@ export class LeaderMover {
 
   start(): void {
     const { plan, random } = this.#cluster
-    const { moveLeaderEvery } = plan.swarm.cluster
-    if (moveLeaderEvery !== undefined)
+    const { moveLeaderEvery = 0 } = plan.swarm.cluster
+    if (moveLeaderEvery > 0)
       this.#next(new Client(this.#cluster, random.stream('leader mover')), moveLeaderEvery)
   }
 

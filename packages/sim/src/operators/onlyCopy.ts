@@ -1,9 +1,20 @@
+import type { GroupId } from '@kvorum/model'
 import type { Cluster } from '../cluster/cluster.js'
 import type { SimNode } from '../node/simNode.js'
 
 /** A replica deletes its rows before it installs a snapshot. If all others are doing so, damage to this node cannot be repaired. */
 export function mayHaveOnlyCopy({ nodes }: Cluster, node: SimNode): boolean {
-  const replicas = nodes.flatMap(other => (other === node ? [] : [...(other.state?.groups.values() ?? [])]))
-  const filled = new Set(replicas.filter(({ machine }) => !machine.installing).map(({ id }) => id))
+  const replicas = nodes.flatMap(other => (other === node ? [] : replicasOf(other)))
+  const filled = new Set(replicas.filter(({ installing }) => !installing).map(({ id }) => id))
   return replicas.some(({ id }) => !filled.has(id))
+}
+
+/** A member that is down will come back with what its store has. */
+function replicasOf(node: SimNode): { id: GroupId; installing: boolean }[] {
+  if (node.status === 'failed') return []
+  if (node.state !== null)
+    return [...node.state.groups.values()].map(({ id, machine }) => ({ id, installing: machine.installing }))
+  return [...node.storedStates()]
+    .filter(([, { applied, installing }]) => applied > 0 || installing)
+    .map(([id, { installing }]) => ({ id, installing }))
 }

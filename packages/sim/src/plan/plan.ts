@@ -62,14 +62,17 @@ export interface PlanOptions {
   readonly faults?: readonly Strike[]
 }
 
+/** A profile's own interval wins over the one that was drawn. */
+function withTransfers(swarm: SwarmOptions): SwarmOptions {
+  return { ...swarm, cluster: { moveLeaderEvery: swarm.faults.transfer.every, ...swarm.cluster } }
+}
+
 export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
   const random = new Random(seed).stream('plan')
   const draw = options.draw ?? NEWEST_DRAW
   const drawn = drawSwarm(seed, random.stream('swarm'), draw)
-  const swarm = simplify(
-    applyProfile(drawn, options.profile ?? 'swarm', random, draw),
-    options.simplified ?? [],
-  )
+  const profiled = applyProfile(drawn, options.profile ?? 'swarm', random, draw)
+  const swarm = simplify(draw < 13 ? profiled : withTransfers(profiled), options.simplified ?? [])
   const own = random.stream('own')
   const { tuning } = swarm
   const time =

@@ -6,6 +6,7 @@ import {
   withBrokenDisks,
   withCatchUps,
   withExpiries,
+  withHandovers,
   withLongTurns,
   withMerges,
   withoutFaults,
@@ -67,6 +68,7 @@ export type ProfileName =
   | 'catchUps'
   | 'faultless'
   | 'busy'
+  | 'handovers'
   | 'stalls'
   | 'overload'
 
@@ -314,6 +316,21 @@ export function applyProfile(
       return sharded(withoutFaults, ['links'])
     case 'busy':
       return sharded(withLongTurns, ['shards', 'moves', 'merges', 'resends', 'members', 'elections'])
+    case 'handovers':
+      return sharded(withHandovers, [
+        'merges',
+        'moves',
+        'resends',
+        'expiries',
+        'shortLogs',
+        'shardDisks',
+        'shardClocks',
+        'shardUpgrades',
+        'members',
+        'pairs',
+        'upkeep',
+        'swarm',
+      ])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'shardUpgrades':
@@ -501,4 +518,5 @@ export const PROFILES: readonly ProfileName[] = [
   'catchUps',
   'faultless',
   'busy',
+  'handovers',
 ]

@@ -264,3 +264,10 @@ export const withLongTurns: ShardFaults = (base, random) => {
     },
   }
 }
+
+/** Leaders hand over all the time, also to members that are damaged, behind, cut off or leaving. */
+export const withHandovers: ShardFaults = (base, random) => ({
+  ...base,
+  cluster: { ...base.cluster, moveLeaderEvery: random.pick([20, 200]) * MILLISECOND },
+  workload: { ...base.workload, rate: Math.min(20, base.workload.rate) },
+})

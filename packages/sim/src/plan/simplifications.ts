@@ -46,6 +46,7 @@ const SIMPLIFY = {
   'no manual splits': swarm => cluster(swarm, { splitEvery: 0, dense: false }),
   'no automatic splits': swarm => cluster(swarm, { splitBytes: 0, busyRequests: 0 }),
   'no manual moves': swarm => cluster(swarm, { moveEvery: 0 }),
+  'no handovers': swarm => cluster(swarm, { moveLeaderEvery: 0 }),
   'no manual compactions': swarm => workload(swarm, { compactEvery: 0 }),
   'no users': swarm => ({ ...swarm, users: null }),
   'no quota': swarm => ({ ...swarm, quota: null }),

@@ -41,10 +41,11 @@ export interface SwarmOptions {
  *    10   several learners at a time; newcomers ask members that run, not any machine that there ever was
  *    11   clients give up their session and open another
  *    12   reads that may be so old; in the profile `moves`: members in zones
+ *    13   leaders hand over among the other faults
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 12
+export const NEWEST_DRAW: Draw = 13
 
 export interface ClusterOptions {
   readonly nodes: number
@@ -185,6 +186,7 @@ export interface FaultOptions {
   readonly disk: DiskFaults
   readonly clock: ClockFaults
   readonly membership: Recurring
+  /** A leader is asked to hand over. */
   readonly transfer: Recurring
   /** The leader of the meta group, which gives out the revisions, is killed or stands still. */
   readonly oracle: Recurring
