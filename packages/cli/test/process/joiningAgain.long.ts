@@ -13,13 +13,13 @@ t.setTimeout(600_000)
 
 const KEYS = ['a', 'h', 'n', 'q', 'u', 'z']
 
-/** Leaves the rows of the shards, as in a member that stopped before it had the meta group's snapshot. */
+/** Deletes them with their checksum. Leaves the rows of the shards, as in a member that stopped before it had the meta group's snapshot. */
 async function loseMetaRows(node: ServerProcess): Promise<void> {
   const engine = await LevelEngine.open(stateOf(node))
   const bounds = { reverse: false, values: false, rowsMax: 1_000, bytesMax: 2 ** 20 }
   const { pages } = await engine.fetch({
     gets: [],
-    scans: [{ gte: Buffer.from('M'), lt: Buffer.from('N'), ...bounds }],
+    scans: [{ gte: Buffer.from('M'), lt: Buffer.from('O'), ...bounds }],
   })
   await engine.batch(
     pages[0]!.rows.map(({ key }) => ({ key, value: null })),
@@ -30,10 +30,10 @@ async function loseMetaRows(node: ServerProcess): Promise<void> {
 
 const loseStore = async (node: ServerProcess): Promise<void> => rmSync(stateOf(node), { recursive: true })
 
-/** The shards of which the member has a replica with applied entries. */
+/** The shards of which the member has a replica with applied entries; none while it cannot answer. */
 async function shardsOf({ plan }: ServerProcess): Promise<string> {
   const response = await fetch(`${plan.clientUrl}/kvorum/v1/admin/groups`, { method: 'POST', body: '{}' })
-  const { groups } = (await response.json()) as { groups: { group?: string; applied?: string }[] }
+  const { groups = [] } = (await response.json()) as { groups?: { group?: string; applied?: string }[] }
   return groups
     .flatMap(({ group, applied }) => (group && applied ? [group] : []))
     .sort()
