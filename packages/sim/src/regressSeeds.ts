@@ -393,4 +393,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'the only copy of a shard was damaged while the other replicas waited for a snapshot (a limit of the store)',
   },
+  {
+    seed: 14,
+    profile: 'handovers',
+    draw: 13,
+    found: 'a member was removed before it could apply a split, and the new shard never got a leader',
+  },
 ]

@@ -38,7 +38,7 @@ export function driveMembership(turn: Turn, group: Group): void {
     tellPlaced(turn, group, meta)
     return
   }
-  if (raft.transfer !== null || isSplitUndecided(group) || !knowsEnough(turn, group)) return
+  if (raft.transfer !== null || mayHaveSplitAhead(group) || !knowsEnough(turn, group)) return
   // One that stays should lead before this replica goes: nobody then waits for an election.
   if (change.remove.includes(raft.id) && isPlaced(meta, group) && makeWay(turn, group)) return
   if (proposeConfig(raft, turn.wall, change).ok) {
@@ -54,10 +54,13 @@ export function driveMembership(turn: Turn, group: Group): void {
 
 /**
  * The right half of a split begins with the members that the left has at the split. One that goes must hear of it before: else the
- * right half counts on the vote of somebody who never gets a replica of it. What earlier leaders proposed is decided by now.
+ * right half counts on the vote of somebody who never gets a replica of it.
+ *
+ * A committed split is not enough: it may wait behind a long command that a later entry publishes. Once the leader has applied the split,
+ * its commit index covers that entry too. Any entry of an earlier term may be a split.
  */
-const isSplitUndecided = ({ raft, stamping: { splits } }: Group): boolean =>
-  splits.term === raft!.term && splits.last > raft!.commit
+const mayHaveSplitAhead = ({ raft, machine, stamping: { splits } }: Group): boolean =>
+  machine.applied < (splits.term === raft!.term ? splits.last : raft!.termStart)
 
 const isPlaced = (meta: MetaState, { id }: Group): boolean => placedShard(meta, id) !== undefined
 
