@@ -4,6 +4,7 @@ import { ALL_KEYS, groupId, leaseId, nodeId, utf8, type NodeId, type StoreHash }
 import { statusOf, type MaintenanceOptions } from '@kvorum/node'
 import { rangesBetween } from '@kvorum/placement'
 import { createChecking } from '#src/state/checking.js'
+import { verdictOf } from '#src/upkeep/comparison.js'
 import { judgeHashes } from '#src/upkeep/hashVerdict.js'
 import { NO_MAINTENANCE } from '#src/state/maintenance.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
@@ -67,6 +68,18 @@ t.test('the verdict: equal positions need equal digests', async t => {
 t.test('the verdict: a learner is judged and does not count', async t => {
   t.strictSame(judge(hashed(7), [hashed(7), hashed(8)], 2), { differing: [3], confirmed: true, unknown: [] })
   t.strictSame(judge(hashed(7), [null, hashed(7)], 2), { differing: [], confirmed: false, unknown: [2] })
+})
+
+t.test('the verdict: voters that joined after the others were asked are unknown', async t => {
+  const cluster = new MiniCluster()
+  cluster.run(100)
+  const { state } = cluster.nodes[0]!
+  const begunAlone = { own: hashed(7), failed: false, asked: [], answers: new Map(), patienceMs: 1, until: 1 }
+  t.strictSame(verdictOf({ state }, state.groups.get(groupId(1))!, begunAlone), {
+    differing: [],
+    confirmed: false,
+    unknown: [id(2), id(3)],
+  })
 })
 
 /** Changes a value in the store behind the node's back, with a checksum that fits. */

@@ -63,11 +63,18 @@ export const isAnswered = ({ own, asked, answers }: Comparison): boolean =>
   own !== null && answers.size === asked.length
 
 /** Of what is known so far: who has not answered yet counts as unknown. Null: not even the own hash is. */
-export function verdictOf(turn: Turn, group: Group, { own, asked, answers }: Comparison): HashVerdict | null {
+export function verdictOf(
+  turn: Pick<Turn, 'state'>,
+  group: Group,
+  { own, asked, answers }: Comparison,
+): HashVerdict | null {
   const { config } = group.raft ?? {}
   if (own === null || config === undefined) return null
   const voting = new Set([...config.voters, ...config.outgoing])
   const voters = new Set(config.replicas.filter(({ id }) => voting.has(id)).map(({ node }) => node))
-  const others = new Map(asked.map(node => [node, answers.get(node) ?? null]))
-  return judgeHashes({ node: turn.state.options.self, hash: own }, others, voters)
+  const { self } = turn.state.options
+  // A member that joined after the others were asked is unknown too, or its silence would count against this one.
+  const others = new Map([...asked, ...voters].map(node => [node, answers.get(node) ?? null]))
+  others.delete(self)
+  return judgeHashes({ node: self, hash: own }, others, voters)
 }
