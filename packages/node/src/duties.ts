@@ -9,7 +9,7 @@ import { openElection } from './consensus/opening.js'
 import { driveLevels } from './members/levels.js'
 import { resumeUnlent } from './members/lentSessions.js'
 import { bindCommand, driveMembership } from './members/membershipDuty.js'
-import { tendRoster } from './members/roster.js'
+import { isRemoved, tendRoster } from './members/roster.js'
 import { tendWays } from './members/ways.js'
 import { sayZone } from './members/zone.js'
 import { beginWaitingInstalls } from './replicas/installQueue.js'
@@ -57,6 +57,7 @@ export function doDuties(turn: Turn): void {
   tendWays(turn)
   tendSlowness(turn, lateMs)
   leaveElections(turn)
+  // A removed member may not hear what its groups are to do, so it hands over: but not to another removed one, which would hand back.
   const removed = isRemoved(state)
   const successor = successorOf(state)
   const share = groupsInTurn(state)
@@ -154,12 +155,6 @@ function successorOf({ shards, groups, options }: NodeState): (node: NodeId | nu
   const leader = shard === undefined ? null : leaderNode(shard)
   return node => leader === null || leader === options.self || node === leader
 }
-
-/**
- * Who is a member no more may not hear for long what the groups are to do. Where all voters are such, they go on
- * until they have a successor; giving the leadership to one another they would never get so far.
- */
-const isRemoved = ({ roster, options }: NodeState): boolean => roster.removed.includes(options.self)
 
 /** Tells the cluster this node's name, URLs and version, until the meta group's state says so. */
 function announce(turn: Turn, group: Group): void {

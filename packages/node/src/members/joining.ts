@@ -1,5 +1,5 @@
-import type { JoinAnswer, JoinRequest, Level } from '@kvorum/model'
-import { isTaken, seatOf } from '@kvorum/placement'
+import type { JoinAnswer, JoinRequest, Level, NodeId, ReplicaId } from '@kvorum/model'
+import { isTaken, seatOf, type MetaState } from '@kvorum/placement'
 import { metaOf } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
 
@@ -8,12 +8,12 @@ import type { NodeState } from '../state/state.js'
  * directory is told that, not who it was: its old directory may have voted and acknowledged, the new one knows
  * nothing of it.
  */
-export function joinAnswer(
-  state: NodeState,
-  { peerUrls, incarnation, level, adds }: JoinRequest,
-): JoinAnswer {
+export function joinAnswer(state: NodeState, request: JoinRequest): JoinAnswer {
+  const { peerUrls, incarnation, adds } = request
   const meta = metaOf(state)
   if (meta === null) return { kind: 'later' }
+  const leaving = leavingMember(state, request)
+  if (leaving !== undefined) return welcome(state, meta, leaving, request)
   const record = meta.nodes.find(node => node.peerUrls.some(url => peerUrls.includes(url)))
   const seat = record === undefined ? undefined : seatOf(meta, record.id)
   if (record === undefined || seat === undefined) return { kind: 'refused', reason: NOT_ADDED }
@@ -21,11 +21,26 @@ export function joinAnswer(
   if (adds === true && seat.founder && !isTaken(seat)) return { kind: 'later' }
   if (seat.founder || (isTaken(seat) && seat.incarnation !== incarnation))
     return { kind: 'refused', reason: TAKEN }
+  return welcome(state, meta, seat, request)
+}
+
+interface Seated {
+  readonly node: NodeId
+  readonly replica: ReplicaId
+}
+
+/** A removed member that is still a peer, known by its directory. A group may need its vote to let it go. */
+const leavingMember = (state: NodeState, { incarnation }: JoinRequest): Seated | undefined =>
+  metaOf(state)?.membership.removed.find(
+    ({ node, replica }) => replica !== 0 && state.peers.get(node)?.record?.incarnation === incarnation,
+  )
+
+function welcome(state: NodeState, meta: MetaState, seat: Seated, { level }: JoinRequest): JoinAnswer {
   if (level < meta.level) return { kind: 'refused', reason: tooOld(meta.level, level) }
   return {
     kind: 'member',
     cluster: state.options.cluster,
-    node: record.id,
+    node: seat.node,
     replica: seat.replica,
     members: meta.nodes.map(({ id, peerUrls: urls }) => ({ node: id, peerUrls: urls })),
     shards: meta.shards.shards.map(({ group, range, epoch }) => ({ group, range, epoch })),
@@ -37,7 +52,9 @@ export function joinAnswer(
  * Whether what this node knows is enough to answer: which directory a seat belongs to is decided once. Then nobody
  * else is needed, and one that is needed itself for a majority can come back.
  */
-export function isSettled(state: NodeState, { peerUrls, incarnation }: JoinRequest): boolean {
+export function isSettled(state: NodeState, request: JoinRequest): boolean {
+  if (leavingMember(state, request) !== undefined) return true
+  const { peerUrls, incarnation } = request
   const meta = metaOf(state)
   const record = meta?.nodes.find(node => node.peerUrls.some(url => peerUrls.includes(url)))
   const seat = meta === null || record === undefined ? undefined : seatOf(meta, record.id)

@@ -1,4 +1,5 @@
 import { META_GROUP, type Millis, type NodeId, type Term } from '@kvorum/model'
+import { SPLIT_BASE } from '@kvorum/machine'
 import { isTaken, placedShard, type MetaCommand, type MetaState } from '@kvorum/placement'
 import { isReadyToVote, proposeConfig } from '@kvorum/raft'
 import { openCall } from '../calls/calls.js'
@@ -6,7 +7,7 @@ import { proposeMeta } from '../calls/metaProposals.js'
 import { makeWay } from '../consensus/consensus.js'
 import { routeCall } from '../requests/dispatch.js'
 import { isMissingForGood } from '../shards/balanceView.js'
-import { leads, levelInUse, metaOf, nodeOfReplica } from '../state/membership.js'
+import { inOracleMode, leads, levelInUse, metaOf, nodeOfReplica } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
 import { isAsWanted, nextChange } from './membershipPlan.js'
 import { isNeededElsewhere } from './roster.js'
@@ -30,8 +31,9 @@ export function driveMembership(turn: Turn, group: Group): void {
     return isReadyToVote(raft, progress)
   }
   const mayGo = (id: Parameters<typeof isReadyToVote>[1]['id']): boolean => {
+    if (group.id !== META_GROUP) return id === raft.id || !isRightHalfWaiting(state, group)
     const node = nodeOfReplica(group, id)
-    return group.id !== META_GROUP || node === null || !isNeededElsewhere(state, node)
+    return node === null || !isNeededElsewhere(state, node)
   }
   const change = nextChange(raft.config, meta, raft.id, caughtUp, mayGo, group.id)
   if (change === null) {
@@ -39,8 +41,10 @@ export function driveMembership(turn: Turn, group: Group): void {
     return
   }
   if (raft.transfer !== null || mayHaveSplitAhead(group) || !knowsEnough(turn, group)) return
-  // One that stays should lead before this replica goes: nobody then waits for an election.
-  if (change.remove.includes(raft.id) && isPlaced(meta, group) && makeWay(turn, group)) return
+  if (change.remove.includes(raft.id) && mayMerge(state, group)) {
+    makeWay(turn, group)
+    return
+  }
   if (proposeConfig(raft, turn.wall, change).ok) {
     turn.touched.add(group)
     note(turn, 'info', 'Changing the members of a group', {
@@ -62,7 +66,22 @@ export function driveMembership(turn: Turn, group: Group): void {
 const mayHaveSplitAhead = ({ raft, machine, stamping: { splits } }: Group): boolean =>
   machine.applied < (splits.term === raft!.term ? splits.last : raft!.termStart)
 
-const isPlaced = (meta: MetaState, { id }: Group): boolean => placedShard(meta, id) !== undefined
+/**
+ * Whether the next shard has yet to elect its first leader, as far as its replica here knows. It may need the vote of a member that
+ * first needs a snapshot of this shard, and one that has left gets none.
+ */
+function isRightHalfWaiting({ shards: { shards }, groups }: NodeState, left: Group): boolean {
+  const next = shards.find((_, at) => shards[at - 1]?.group === left.id)
+  const right = next === undefined ? undefined : groups.get(next.group)
+  if (right === undefined || right.quarantined !== null) return false
+  return (right.raft?.commit ?? 0) <= SPLIT_BASE.index && (right.raft?.leader ?? 0) === 0
+}
+
+/**
+ * The leader of such a shard never removes itself. The others may have a merge in their logs and lack the rows of its right half, and
+ * nothing tells the leader so. A successor changes the members only after it has applied that merge, so a whole copy always stays.
+ */
+const mayMerge = (state: NodeState, { id }: Group): boolean => id !== META_GROUP && inOracleMode(state)
 
 /** The group is as it was wanted, and has decided so: whoever it let go may go for good. */
 function tellPlaced(turn: Turn, group: Group, meta: MetaState): void {

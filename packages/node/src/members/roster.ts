@@ -150,12 +150,12 @@ function tellUnheard(turn: Turn): void {
   }
 }
 
+export const isRemoved = ({ roster, options }: NodeState): boolean => roster.removed.includes(options.self)
+
 /** Nobody may be left who could tell it; once its own groups count without it, its own state is enough. */
 function leaveIfRemoved(turn: Turn): void {
   const { state } = turn
-  const { self } = state.options
-  if (state.roster.removed.includes(self) && !isCounted(state, self))
-    fatal(turn, REFUSAL_SENTENCES.removedMember)
+  if (isRemoved(state) && !isCounted(state, state.options.self)) fatal(turn, REFUSAL_SENTENCES.removedMember)
 }
 
 /** Whether a group of this node still names it, in what is in force or in what is committed. */
@@ -163,9 +163,13 @@ const isCounted = (state: NodeState, node: NodeId): boolean =>
   [...state.groups.values()].some(group => countsIn(group, node))
 
 /** The same of the groups of other nodes too, as far as it is known here that they do not. */
-function mayBeCounted(state: NodeState, node: NodeId): boolean {
+const mayBeCounted = (state: NodeState, node: NodeId): boolean =>
+  isCounted(state, node) || mayBeCountedUnseen(state, node)
+
+/** This node does not see the shards that are placed elsewhere. Once it is removed itself, it may not see any: they go on without it. */
+function mayBeCountedUnseen(state: NodeState, node: NodeId): boolean {
   const meta = metaOf(state)
-  return isCounted(state, node) || (meta !== null && mayCountFormer(meta, node))
+  return isRemoved(state) || (meta !== null && mayCountFormer(meta, node))
 }
 
 /**
@@ -173,9 +177,8 @@ function mayBeCounted(state: NodeState, node: NodeId): boolean {
  * who decide about members.
  */
 export function isNeededElsewhere(state: NodeState, node: NodeId): boolean {
-  const meta = metaOf(state)
   const isThere = state.peers.get(node)?.connected === true
-  if (isThere && meta !== null && mayCountFormer(meta, node)) return true
+  if (isThere && mayBeCountedUnseen(state, node)) return true
   return [...state.groups.values()].some(group => group.id !== META_GROUP && countsIn(group, node))
 }
 

@@ -77,6 +77,8 @@ function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Gro
     if (elapsed > TRIES_FOR) makeWay(turn, left)
     return
   }
+  // A leader that is leaving the shard could take the only merged copy with it.
+  if (!left.raft!.config.voters.includes(left.replica)) return
   const { compactRevision: compacted, reclaimed } = left.machine.shard!
   if (compacted < metaOf(state)!.compacted || reclaimed !== compacted) return
   if (!isFrozen(right.machine) && elapsed % (TRIES_FOR + RESTS_FOR) > TRIES_FOR) return
