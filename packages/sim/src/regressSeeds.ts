@@ -399,4 +399,35 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'a member was removed before it could apply a split, and the new shard never got a leader',
   },
+  {
+    seed: 12,
+    profile: 'pairMerges',
+    draw: 13,
+    found: 'a removed member with stale replicas told another one to stop, whose vote a shard still needed',
+  },
+  {
+    seed: 35,
+    profile: 'pairMerges',
+    draw: 13,
+    found:
+      'a member left a shard before it got the snapshot that it needed to vote in the right half of a split',
+  },
+  {
+    seed: 36,
+    profile: 'pairMerges',
+    draw: 13,
+    found: 'a half joined member was removed and could not start again, although a shard needed its vote',
+  },
+  {
+    seed: 46,
+    profile: 'pairMerges',
+    draw: 13,
+    found: 'a healthy member stopped, because a voter joined during its data check',
+  },
+  {
+    seed: 123,
+    profile: 'pairMerges',
+    draw: 13,
+    found: 'a leader removed itself just after a merge, and took the only copy of the right half with it',
+  },
 ]

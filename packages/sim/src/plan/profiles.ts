@@ -10,6 +10,7 @@ import {
   withLongTurns,
   withMerges,
   withoutFaults,
+  withPairMerges,
   withPairs,
   withResends,
   withShortLogs,
@@ -61,6 +62,7 @@ export type ProfileName =
   | 'shardUpgrades'
   | 'merges'
   | 'pairs'
+  | 'pairMerges'
   | 'resends'
   | 'expiries'
   | 'slowStores'
@@ -333,6 +335,8 @@ export function applyProfile(
       ])
     case 'pairs':
       return sharded(withPairs, ['shards'])
+    case 'pairMerges':
+      return sharded(withPairMerges, ['pairs'])
     case 'shardUpgrades':
       return sharded(withUpgrades)
     case 'links':
@@ -511,6 +515,7 @@ export const PROFILES: readonly ProfileName[] = [
   'overload',
   'merges',
   'pairs',
+  'pairMerges',
   'resends',
   'expiries',
   'slowStores',

@@ -113,6 +113,14 @@ export const withPairs: ShardFaults = (base, random) => {
   }
 }
 
+/** The same two members, whose shards are merged as well. */
+export const withPairMerges: ShardFaults = (base, random) => ({
+  ...base,
+  cluster: { ...base.cluster, dataGroups: 4, splitEvery: 2 * SECOND, mergeEvery: SECOND / 4 },
+  workload: { ...base.workload, safetyTime: 25 * SECOND },
+  faults: { ...base.faults, membership: { every: random.pick([1, 3]) * SECOND, lastsMax: SECOND } },
+})
+
 /** Shards are split and merged between two sendings of one write. Merges at random are few, so that those get their turn. */
 export const withResends: ShardFaults = (base, random) => {
   const { cluster, workload, faults } = lighten(base, random)
