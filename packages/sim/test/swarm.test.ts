@@ -85,7 +85,7 @@ void t.test('members come and go while shards split and move from the eighth dra
 })
 
 void t.test('members are in zones from the twelfth draw on, in most runs of their profile', async t => {
-  const plans = Array.from({ length: 100 }, (_, seed) => planRun(seed, { profile: 'moves' }).swarm)
+  const plans = Array.from({ length: 100 }, (_, seed) => planRun(seed, { profile: 'moves', draw: 12 }).swarm)
   const zoned = plans.filter(({ cluster }) => cluster.zones > 0)
   t.ok(zoned.length > 60 && zoned.length < 90, `${zoned.length}`)
   t.ok(zoned.every(({ cluster }) => cluster.balanced))

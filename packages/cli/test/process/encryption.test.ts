@@ -12,13 +12,14 @@ t.setTimeout(300_000)
 /** Whether a key of the load stands readable in a log file of this data directory. */
 function readable(dataDir: string): boolean {
   const logs = join(dataDir, 'store-0', 'log')
-  return readdirSync(logs).some(name => readFileSync(join(logs, name)).includes(KEYS[0]!))
+  const files = readdirSync(logs).map(name => readFileSync(join(logs, name)))
+  return files.some(file => KEYS.some(key => file.includes(key)))
 }
 
 t.test('Members are encrypted one by one under load, and then all are killed', async t => {
   const cluster = await Cluster.start(t)
   const load = await Load.start(cluster)
-  await load.progress(20)
+  await load.progress(20, cluster.nodes)
   const keyFile = join(cluster.directory, 'disk.key')
   writeFileSync(keyFile, randomBytes(32).toString('base64'))
   const flags = [`--encryption-key-file=${keyFile}`]
