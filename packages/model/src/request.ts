@@ -76,7 +76,7 @@ export type RequestBody =
     }
   /** Of the asked node's own copy. 0: at the newest revision. */
   | { readonly kind: 'hashKv'; readonly revision: Revision }
-  /** Linearizable barrier on the meta group, for MemberList and health. */
+  /** Linearizable barrier on the meta group, for MemberList and health. Sent to a shard, it also waits for the current alarms. */
   | { readonly kind: 'barrier' }
   /** To every shard after a change of users or roles, from a node itself. */
   | { readonly kind: 'authFence'; readonly group: GroupId; readonly fence: AuthFence }

@@ -1,4 +1,5 @@
-import { META_GROUP, type AuthState } from '@kvorum/model'
+import { META_GROUP, rangeContains, type AuthState } from '@kvorum/model'
+import type { SplitOperation } from '@kvorum/placement'
 import type { HeldAnswer } from '../calls/authFences.js'
 import { answerCall, openCall } from '../calls/calls.js'
 import { leads, metaOf } from '../state/membership.js'
@@ -50,9 +51,21 @@ function appliedFence(state: NodeState, group: Group['id']): number {
   return Math.max(own, state.authFences.applied.get(group) ?? 0)
 }
 
+/** A split may have happened elsewhere before the fence arrived. Then the left half's fence says nothing about the right half. */
+function fenceOfRight(state: NodeState, { group, right, at }: SplitOperation): number {
+  const left = state.groups.get(group)
+  const range = left?.machine.shard?.range
+  const own = left !== undefined && range !== undefined && rangeContains(range, at) ? fenceHere(left) : 0
+  return Math.max(own, state.operating.get(right)?.inheritedFence ?? 0, appliedFence(state, right))
+}
+
 function releaseAnswers(turn: Turn): void {
   const { state } = turn
-  const least = Math.min(...state.shards.shards.map(({ group }) => appliedFence(state, group)))
+  const splits = metaOf(state)?.operations ?? []
+  const least = Math.min(
+    ...state.shards.shards.map(({ group }) => appliedFence(state, group)),
+    ...splits.map(split => fenceOfRight(state, split)),
+  )
   const ready = state.authFences.held.filter(({ call, fence }) => call.done || fence <= least)
   if (ready.length === 0) return
   state.authFences.held = state.authFences.held.filter(held => !ready.includes(held))

@@ -42,6 +42,7 @@ import { askHome, mustAskHome } from '../transactions/homeAnswers.js'
 import { borrowSession, lacksSession, LENDS_FROM_LEVEL, lendSession } from '../transactions/lending.js'
 import { isOfSeveralShards } from '../transactions/shares.js'
 import { queueFollow } from '../watch/follows.js'
+import { confirmAlarms } from './alarmChanges.js'
 import { refusedByGuard } from './guard.js'
 import { judgeMemberCommand } from './memberJudgement.js'
 import { refuseWrite } from './spaceRefusals.js'
@@ -310,6 +311,7 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   else if (isSerializable(request) && hasReadNewer(group)) askFilled(turn, group, call)
   else if (isSerializable(request)) readLocally(turn, group, call)
   else if (answersAged(turn, group, call)) return
+  else if (request.kind === 'barrier' && group.id !== META_GROUP) confirmAlarms(turn, call)
   else if (request.kind === 'read' || request.kind === 'barrier') queueRead(turn, group, call)
   else if (request.kind === 'moveLeader') askToMoveLeader(turn, group, call, request)
   else if (request.kind === 'transaction' && isOfOtherTerm(group, request.term))

@@ -20,6 +20,8 @@ export interface UnderWay {
   readonly call: Call
   /** What came of it; null: nothing yet. */
   outcome: 'done' | 'impossible' | null
+  /** The shard held this fence and then refused the split for the time being, so the right half will inherit it. */
+  inheritedFence: number
 }
 
 export function driveShardOperations(turn: Turn, propose: (turn: Turn, command: MetaCommand) => void): void {
@@ -50,11 +52,13 @@ function send(turn: Turn, operation: ShardOperation): void {
   const { state } = turn
   const { right } = operation
   const due = turn.now + state.options.electionTimeoutMs * 2
+  const fence = state.authFences.applied.get(operation.group) ?? 0
   const done = (later: Turn, result: ClientResult): void =>
-    operationEnded(later, right, result.ok ? null : result.error.code)
+    operationEnded(later, right, result.ok ? null : result.error.code, fence)
   const call = openCall(turn, { kind: 'own', done }, requestOf(operation), due)
   if (call === null) return
-  state.operating.set(right, { call, outcome: null })
+  const inheritedFence = state.operating.get(right)?.inheritedFence ?? 0
+  state.operating.set(right, { call, outcome: null, inheritedFence })
   call.group = operation.group
   turn.routing.push(call)
 }
@@ -66,11 +70,12 @@ const requestOf = ({ at, right, epoch }: ShardOperation): ClientRequest => ({
 })
 
 /** The shard's leader has answered. What it cannot do now is tried again. */
-function operationEnded(turn: Turn, right: GroupId, refused: ErrorCode | null): void {
+function operationEnded(turn: Turn, right: GroupId, refused: ErrorCode | null, fenceBefore: number): void {
   const { state } = turn
   const underWay = state.operating.get(right)
   if (underWay === undefined) return
   if (refused === null) underWay.outcome = 'done'
+  else if (refused === 'shardBusy') underWay.inheritedFence = fenceBefore
   else if (refused === 'splitKeyInvalid') {
     underWay.outcome = 'impossible'
     note(turn, 'warn', 'A shard cannot be split at the requested key', { right })

@@ -1,16 +1,9 @@
-import {
-  META_GROUP,
-  TRUSTED,
-  type AlarmKind,
-  type Guard,
-  type MemberAlarm,
-  type Millis,
-  type ReplyHeader,
-} from '@kvorum/model'
-import { hasPhysicalCompaction, reclaimable } from '@kvorum/machine'
+import { META_GROUP, TRUSTED, type AlarmKind, type Guard, type MemberAlarm, type Millis } from '@kvorum/model'
+import { reclaimable } from '@kvorum/machine'
 import type { Alarms } from '@kvorum/placement'
-import { answerCall, openCall, type Call } from '../calls/calls.js'
+import { openCall } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
+import { settleAlarms, type Settling } from '../requests/alarmChanges.js'
 import { routeCall } from '../requests/dispatch.js'
 import type { SpaceRefusal } from '../requests/spaceRefusals.js'
 import { leads, metaOf } from '../state/membership.js'
@@ -23,7 +16,7 @@ import { bytesHeld, quotaLeft } from './shardQuota.js'
  *
  *     client --> meta log --> alarms --> leader of each shard --> guard in the shard's log --> all replicas
  *                                                                      |
- *     client <-- answer, once this node has applied the guard <--------+
+ *     client <-- answer, once every shard has applied the guard <------+
  */
 export interface AlarmDuty {
   /** Changes that are made, and wait until the shards refuse by them. */
@@ -34,15 +27,6 @@ export interface AlarmDuty {
   refused: SpaceRefusal[]
   /** This node asks for the same alarm no more often than this. */
   readonly askedUntil: Map<string, Millis>
-}
-
-interface Settling {
-  readonly call: Call
-  readonly header: ReplyHeader
-  readonly body: Uint8Array
-  readonly version: number
-  /** How long an answer waits for compactions under way, so that the room they make is there when it comes. */
-  readonly roomBy: Millis
 }
 
 export const createAlarmDuty = (): AlarmDuty => ({
@@ -111,34 +95,6 @@ export function driveReclaim(turn: Turn, group: Group): void {
 export function alarmsChanged(turn: Turn): void {
   const held = bytesHeld(turn.state)
   for (const group of turn.state.groups.values()) driveGuard(turn, group, held)
-}
-
-const ROOM_MS = 2_000
-
-/** The change is made; its answer goes out when no later write can miss it. */
-export function answerAlarm(turn: Turn, call: Call, header: ReplyHeader, body: Uint8Array): void {
-  const { state } = turn
-  const version = alarmsOf(state)?.version ?? 0
-  state.alarms.waiting.push({ call, header, body, version, roomBy: turn.now + ROOM_MS })
-  settleAlarms(turn)
-}
-
-export function settleAlarms(turn: Turn): void {
-  const { alarms, groups } = turn.state
-  if (alarms.waiting.length === 0) return
-  const shards = [...groups.values()].filter(
-    ({ range, quarantined }) => range !== null && quarantined === null,
-  )
-  // Who has been told of a timeout waits no longer, whatever becomes of the shards.
-  const waiting = alarms.waiting.filter(({ call }) => !call.done)
-  const settled = waiting.filter(item => shards.every(group => isSettled(turn, group, item)))
-  alarms.waiting = waiting.filter(item => !settled.includes(item))
-  for (const { call, header, body } of settled) answerCall(turn, call, header, body)
-}
-
-function isSettled(turn: Turn, { machine: { shard } }: Group, { version, roomBy }: Settling): boolean {
-  if (shard === null || shard.guard.version < version) return false
-  return turn.now >= roomBy || !(hasPhysicalCompaction(shard) || reclaimable(shard) !== null)
 }
 
 /** Room below which an alarm is taken back by itself, where the operator wants that: a share of the quota. */
