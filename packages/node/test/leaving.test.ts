@@ -11,7 +11,7 @@ import {
 import { joinAnswer, newcomerBootstrap } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
-import { put, reply } from './requests.js'
+import { ALL, get, pairs, put, reply } from './requests.js'
 
 function order(node: MiniNode, command: MetaCommand): void {
   reply(node.cluster.ask(node, { kind: 'meta', command: encodeMetaCommand(command) }))
@@ -84,3 +84,51 @@ t.test(
     t.strictSame(removed.state.rosterDuty.turnedAway, [])
   },
 )
+
+/** The only replica of the only shard is on the second of three members. */
+function singleCopy(): MiniCluster {
+  const cluster = new MiniCluster({ replicas: 1, oracle: true })
+  cluster.nodesMayEnd = true
+  const [first, second] = cluster.nodes as [MiniNode, MiniNode]
+  reply(cluster.ask(first, put('k', 'v')))
+  order(first, move(first, second))
+  cluster.until(() => !first.state.groups.has(groupId(1)))
+  cluster.run(1_000)
+  return cluster
+}
+
+const move = (from: MiniNode, to: MiniNode): MetaCommand => ({
+  kind: 'placeShard',
+  group: groupId(1),
+  before: [from.id],
+  nodes: [to.id],
+  override: false,
+})
+
+t.test('a member that was removed while it was down comes back and hands over the only copy', async t => {
+  const cluster = singleCopy()
+  const [first, holder, heir] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  holder.kill()
+  cluster.run(2_000)
+  order(first, move(holder, heir))
+  order(first, { kind: 'removeMember', node: holder.id, strict: true })
+  cluster.run(2_000)
+  t.strictSame(first.state.groups.get(META_GROUP)!.raft!.config.voters, [1, 3])
+  holder.restart()
+  cluster.until(() => holder.fatal !== null, 30_000)
+  t.equal(cluster.leaderOf(1), heir)
+  t.equal(pairs(cluster.ask(first, get(ALL))).length, 1)
+})
+
+t.test('a member is not removed while the only copy of a shard is still moving away from it', async t => {
+  const cluster = singleCopy()
+  const [first, holder, heir] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  const command = encodeMetaCommand({ kind: 'removeMember', node: holder.id, strict: true })
+  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  order(first, move(holder, heir))
+  t.match(cluster.ask(first, { kind: 'meta', command }), { error: { code: 'unhealthy' } })
+  cluster.isLost = () => false
+  cluster.until(() => !holder.state.groups.has(groupId(1)))
+  cluster.run(1_000)
+  t.ok(cluster.ask(first, { kind: 'meta', command }).ok)
+})

@@ -1,5 +1,5 @@
 import { META_GROUP, type GroupConfig, type GroupId, type NodeId, type ReplicaId } from '@kvorum/model'
-import { isTaken, wantedSeats, type MetaState } from '@kvorum/placement'
+import { isTaken, mayCountFormer, wantedSeats, type MetaState } from '@kvorum/placement'
 import type { ConfigChange } from '@kvorum/raft'
 import { votersOf } from '../state/groupMachine.js'
 import { unevenVoter } from './voterZones.js'
@@ -31,7 +31,9 @@ export function nextChange(
   const members = new Set(meta.membership.seats.map(({ replica }) => replica))
   const learners = new Set(meta.nodes.filter(({ learner }) => learner).map(({ id }) => id))
   const present = [...config.voters, ...config.learners]
-  const gone = present.filter(id => !members.has(id) && mayGo(id))
+  const former = present.filter(id => !members.has(id) && mayGo(id))
+  const gone = former.filter(id => group !== META_GROUP || !needsMap(meta, id))
+  const demote = former.filter(id => !gone.includes(id) && config.voters.includes(id) && id !== self)
   const places = group === META_GROUP && meta.placement.replicas > 0 ? META_VOTERS_MAX : Infinity
   const staying = config.voters.filter(id => !gone.includes(id)).length
   const promote = config.learners
@@ -49,9 +51,9 @@ export function nextChange(
   // A leader that goes itself goes last: what it can still do for the others it does first.
   const remove = leaving.length > 1 || promote.length > 0 ? leaving.filter(id => id !== self) : leaving
   const isReady = (id: ReplicaId): boolean => id === self || isCaughtUp(id)
-  const voters = [...config.voters.filter(id => !remove.includes(id)), ...promote]
-  if (remove.length + promote.length > 0 && isMajority(voters, isReady))
-    return { ...NOTHING, promote, remove }
+  const voters = [...config.voters.filter(id => !remove.includes(id) && !demote.includes(id)), ...promote]
+  if (remove.length + promote.length + demote.length > 0 && isMajority(voters, isReady))
+    return { ...NOTHING, promote, demote, remove }
   const addLearners = wanted
     .filter(seat => !present.includes(seat.replica) && (seat.founder || isTaken(seat)))
     .map(({ replica, node }) => ({ id: replica, node }))
@@ -61,6 +63,14 @@ export function nextChange(
   const swapped = [...config.voters.filter(id => id !== swap.demote), swap.promote]
   return isMajority(swapped, isReady) ? { ...NOTHING, promote: [swap.promote], demote: [swap.demote] } : null
 }
+
+/**
+ * With fewer than three replicas, a removed member may be the only voter of a shard. It stays a learner of the meta group until its
+ * shards have let it go: otherwise it could never find out where to move them.
+ */
+const needsMap = (meta: MetaState, id: ReplicaId): boolean =>
+  meta.placement.replicas < 3 &&
+  meta.membership.removed.some(({ replica, node }) => replica === id && mayCountFormer(meta, node))
 
 const isMajority = (voters: readonly ReplicaId[], isReady: (id: ReplicaId) => boolean): boolean =>
   voters.filter(isReady).length * 2 > voters.length

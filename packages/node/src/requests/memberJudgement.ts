@@ -51,6 +51,8 @@ function judgeRemoval(
   if (!voters.includes(node) || !isPresent(state, node) || voters.length === 1) return null
   const present = voters.filter(id => isPresent(state, id)).length - 1
   if (present < 1 + Math.floor((voters.length - 1) / 2)) return 'unhealthy'
+  // The only copy of a shard that is moving may still be on this member.
+  if (meta.placement.shards.some(({ nodes, settled }) => nodes.length === 1 && !settled)) return 'unhealthy'
   return meta.placement.shards.every(shard => goesOnWithout(state, shard.nodes, node)) ? null : 'unhealthy'
 }
 
