@@ -415,7 +415,7 @@ export class Observer {
         if (kind !== 'put') continue
         const value = toKeyString(kv.value)
         this.invariants.observe({ kind: 'writeApplied', value, revision: deed.change.revision })
-        this.access.putApplied(value, keyPrefix)
+        this.access.putApplied(value, keyPrefix, shared)
       }
     }
     this.#leases(deed, truth.group)

@@ -76,9 +76,12 @@ export class Access {
     this.#owners.set(value, { user, group })
   }
 
-  /** A put was carried out somewhere for the first time. */
-  putApplied(value: string, prefix: (group: GroupId) => string): void {
-    check(this.noSpace.settled !== true, 'I50', () => ({ value, applied: 'although NOSPACE is up' }))
+  /** A put was carried out somewhere for the first time. One that `wasPrepared` was given its room then, perhaps before the alarm. */
+  putApplied(value: string, prefix: (group: GroupId) => string, wasPrepared = false): void {
+    check(wasPrepared || this.noSpace.settled !== true, 'I50', () => ({
+      value,
+      applied: 'although NOSPACE is up',
+    }))
     const owner = this.#owners.get(value)
     if (owner === undefined) return
     const { user, group } = owner

@@ -244,7 +244,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: 'M51',
     title: 'an alarm is acknowledged before the shards refuse by it',
-    file: 'node/dist/upkeep/alarms.js',
+    file: 'node/dist/requests/alarmChanges.js',
     text: 'if (shard === null || shard.guard.version < version)',
     replacement: 'if (shard === null)',
     profile: 'swarm',

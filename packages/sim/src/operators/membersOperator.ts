@@ -262,7 +262,9 @@ export class MembersOperator {
     const wiped = this.#latest.members.some(member => this.#nodeOf(member.node)?.wiped === true)
     const member = this.#latest.members.some(member => member.node === node)
     if (!member || healthy.length * 2 <= left.length || (wiped && this.#isHealthy(node))) return
-    if (!this.#shardsGoOnWithout(node)) return
+    // Of two replicas one may be removed, as long as it can vote for that.
+    const stillVotes = this.#cluster.plan.swarm.cluster.replicas === 2 && this.#isHealthy(node)
+    if (!this.#shardsGoOnWithout(node, stillVotes)) return
     this.#removeFor(node, () => undefined)
   }
 
@@ -277,13 +279,13 @@ export class MembersOperator {
   }
 
   /** By wherever anybody takes their replicas to be wanted: the balancer mends nothing that has no majority. */
-  #shardsGoOnWithout(lost: NodeId): boolean {
+  #shardsGoOnWithout(lost: NodeId, isHalfEnough = false): boolean {
     const { members } = this.#latest
     const stays = (id: NodeId): boolean =>
       id !== lost && !this.#doubtful.has(id) && this.#isHealthy(id) && members.some(({ node }) => node === id)
     return this.#cluster.nodes.every(({ state }) => {
       const shards = state?.groups.get(META_GROUP)?.machine.meta?.placement.shards ?? []
-      return shards.every(({ nodes }) => nodes.filter(stays).length * 2 > nodes.length)
+      return shards.every(({ nodes }) => nodes.filter(stays).length * 2 + Number(isHalfEnough) > nodes.length)
     })
   }
 

@@ -1,6 +1,7 @@
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
+import { withFewReplicas } from './fewReplicas.js'
 import {
   withBrokenClocks,
   withBrokenDisks,
@@ -12,10 +13,12 @@ import {
   withoutFaults,
   withPairMerges,
   withPairs,
+  withQuota,
   withResends,
   withShortLogs,
   withSlowStores,
   withUpgrades,
+  withUsers,
   type ShardFaults,
 } from './shardFaults.js'
 import {
@@ -71,6 +74,9 @@ export type ProfileName =
   | 'faultless'
   | 'busy'
   | 'handovers'
+  | 'shardUsers'
+  | 'shardQuota'
+  | 'fewReplicas'
   | 'stalls'
   | 'overload'
 
@@ -333,6 +339,20 @@ export function applyProfile(
         'upkeep',
         'swarm',
       ])
+    case 'fewReplicas':
+      return sharded(withFewReplicas, [
+        'moves',
+        'resends',
+        'expiries',
+        'slowStores',
+        'shortLogs',
+        'shardClocks',
+        'shardUpgrades',
+      ])
+    case 'shardUsers':
+      return sharded(withUsers)
+    case 'shardQuota':
+      return sharded(withQuota)
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'pairMerges':
@@ -524,4 +544,7 @@ export const PROFILES: readonly ProfileName[] = [
   'faultless',
   'busy',
   'handovers',
+  'fewReplicas',
+  'shardUsers',
+  'shardQuota',
 ]

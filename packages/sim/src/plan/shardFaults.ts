@@ -279,3 +279,36 @@ export const withHandovers: ShardFaults = (base, random) => ({
   cluster: { ...base.cluster, moveLeaderEvery: random.pick([20, 200]) * MILLISECOND },
   workload: { ...base.workload, rate: Math.min(20, base.workload.rate) },
 })
+
+/** A quiet run in which shards are split and merged often. The members stay: administrators count on reaching all of them. */
+const reshaping: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = lighten(base, random)
+  return {
+    ...base,
+    cluster: { ...cluster, splitEvery: SECOND, mergeEvery: SECOND / 2, splitBytes: 0, busyRequests: 0 },
+    workload: { ...workload, rate: Math.min(5, workload.rate), safetyTime: 15 * SECOND },
+    faults: { ...faults, membership: NEVER },
+  }
+}
+
+/** Rights change while shards are split, merged and moved. */
+export const withUsers: ShardFaults = (base, random) => ({
+  ...reshaping(base, random),
+  users: {
+    count: random.int(1, 3),
+    changeEvery: random.pick([100, 1_000]) * MILLISECOND,
+    switches: random.chance(0.3),
+    transactions: true,
+  },
+})
+
+/** The quota is used up while shards are split, merged and moved. Room is made by deleting one key prefix, which would end the lists. */
+export const withQuota: ShardFaults = (base, random) => {
+  const swarm = reshaping(base, random)
+  return {
+    ...swarm,
+    cluster: { ...swarm.cluster, dataGroups: 1 },
+    workload: { ...swarm.workload, kinds: ['registers', 'transactions', 'ranges'], listsAcross: false },
+    quota: { bytes: random.pick([8_000, 20_000]), autoDisarm: random.chance(0.3), raiseEvery: 2 * SECOND },
+  }
+}

@@ -8,6 +8,8 @@ export interface UserOptions {
   readonly changeEvery: Micros
   /** Authentication is also switched off and on again. */
   readonly switches: boolean
+  /** Half of their writes are transactions, which a split may spread over two shards. */
+  readonly transactions?: boolean
 }
 
 /** A quota that the workload uses up, and an operator who makes room. */

@@ -26,7 +26,7 @@ import { TransactionEnds, type Outcomes } from '../invariants/transactionEnds.js
 import { LeaseTruth } from './leaseTruth.js'
 import { Refusals } from './refusals.js'
 import { SessionTruth } from './sessionTruth.js'
-import { endOfLease, TransactionTruth } from './transactionTruth.js'
+import { endOfLease, TransactionTruth, type Objections } from './transactionTruth.js'
 import { Failure } from '../invariants/failure.js'
 
 /** What an entry came to, by the reference. */
@@ -126,10 +126,13 @@ export class GroundTruth {
     if (this.#transactions.isFrozen && takesRevision(entry.data)) return refused
     if (this.#transactions.isLocked(command, session, this.#sessions)) return refused
     if (command.kind === 'leaseRevoke' && this.#elsewhere.isElsewhere(command.id)) return refused
-    if (this.#refusals.isOutdated(command, authRevision)) return refused
+    const isOutdated = this.#refusals.isOutdated(command, authRevision)
+    const isWithoutRoom = this.#refusals.isWithoutRoom(command, range)
+    if (command.kind === 'prepare') return this.#takePart(command, { isOutdated, isWithoutRoom })
+    if (isOutdated) return refused
     if (!ownsCommand(range, command)) return refused
     if (session !== null && !this.#firstTime(session)) return refused
-    if (this.#refusals.isWithoutRoom(command)) return refused
+    if (isWithoutRoom) return refused
     this.#refusals.take(command, this.truth)
     const deed = this.#carryOut(command, entry.index, stamp ?? 0)
     if (deed.change !== null) {
@@ -256,11 +259,12 @@ export class GroundTruth {
     }
   }
 
-  #takePart(command: ShardCommand): Deed {
+  #takePart(command: ShardCommand, objections: Objections = {}): Deed {
     const outcome = this.#transactions.apply(command, this.truth, {
       range: this.range ?? ALL_KEYS,
       leases: this.#elsewhere,
       sessions: this.#sessions,
+      ...objections,
     })
     if (outcome.work?.kind === 'lend' && this.range?.start.length !== 0)
       this.#sessions.borrow(outcome.work.session, outcome.work.lease)

@@ -1,8 +1,13 @@
 import {
+  ALL_KEYS,
+  decodeWork,
+  isOperation,
   NO_FENCE,
   NO_GUARD,
+  rangeContains,
   type AuthFence,
   type Guard,
+  type KeyRange,
   type Op,
   type RevisionEvents,
   type ShardCommand,
@@ -56,12 +61,17 @@ export class Refusals {
     return allowedBy === null ? this.#fence.enabled : allowedBy < this.#fence.revision
   }
 
-  isWithoutRoom(command: ShardCommand): boolean {
-    const { noSpace, corrupt, quota } = this.#guard
+  isWithoutRoom(command: ShardCommand, range: KeyRange = ALL_KEYS): boolean {
     if (OWN.has(command.kind)) return false
+    if (command.kind === 'write') return this.#refuses(wantedBy(command.op, range))
+    if (command.kind !== 'prepare') return this.#refuses(command.kind === 'leaseGrant' ? LEASE_BYTES : 0)
+    const work = decodeWork(command.prepare.work)
+    return work.kind !== 'lend' && this.#refuses(isOperation(work) ? wantedBy(work.op, range) : 0)
+  }
+
+  #refuses(wanted: number): boolean {
+    const { noSpace, corrupt, quota } = this.#guard
     if (corrupt) return true
-    const wanted =
-      command.kind === 'write' ? wantedBy(command.op) : command.kind === 'leaseGrant' ? LEASE_BYTES : 0
     if (wanted === 0) return false
     return noSpace || (quota > 0 && this.#bytes + wanted > quota)
   }
@@ -95,6 +105,9 @@ const OWN: ReadonlySet<ShardCommand['kind']> = new Set([
   'freeze',
   'absorb',
   'widenSessions',
+  'decide',
+  'end',
+  'forget',
 ])
 
 /** A deletion has a key and no value. */
@@ -102,11 +115,11 @@ const charge = ({ key, value }: { readonly key: Uint8Array; readonly value: Uint
   VERSION_BYTES + key.length + value.length
 
 /** In the branch that takes more. */
-function wantedBy(op: Op): number {
-  if (op.kind === 'put') return charge(op)
+function wantedBy(op: Op, range: KeyRange): number {
+  if (op.kind === 'put') return rangeContains(range, op.key) ? charge(op) : 0
   if (op.kind !== 'txn') return 0
   const [then, otherwise] = [op.success, op.failure].map(ops =>
-    ops.reduce((sum, nested) => sum + wantedBy(nested), 0),
+    ops.reduce((sum, nested) => sum + wantedBy(nested, range), 0),
   )
   return Math.max(then!, otherwise!)
 }

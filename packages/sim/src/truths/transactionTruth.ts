@@ -56,8 +56,14 @@ export interface Outcome {
   readonly work: TransactionWork | null
 }
 
+/** Why a prepare gets no locks: rights have changed since it was allowed, or an alarm or the quota refuses it. */
+export interface Objections {
+  readonly isOutdated?: boolean
+  readonly isWithoutRoom?: boolean
+}
+
 /** What else the group's state says of a transaction. */
-interface Owner {
+interface Owner extends Objections {
   readonly range: KeyRange
   readonly leases: LeaseTruth
   readonly sessions: SessionTruth
@@ -125,7 +131,8 @@ export class TransactionTruth {
     })
   }
 
-  apply(command: ShardCommand, truth: Truth, { range, leases, sessions }: Owner): Outcome {
+  apply(command: ShardCommand, truth: Truth, owner: Owner): Outcome {
+    const { range, leases, sessions, isOutdated = false, isWithoutRoom = false } = owner
     switch (command.kind) {
       case 'prepare': {
         const { prepare, after, endedBelow } = command
@@ -146,10 +153,11 @@ export class TransactionTruth {
           return NOTHING
         const own = isOperation(work) ? writtenBy(prepare, work, sessions, isHome) : prepare
         if (own === null && !isKnown(known, prepare)) {
-          this.#state = known
+          if (!isOutdated) this.#state = known
           return NOTHING
         }
         const { state, vote } = applyPrepare(known, lockedBy(own ?? prepare, truth), after, range)
+        if (vote.kind === 'prepared' && (isOutdated || isWithoutRoom)) return NOTHING
         // An entry that has to wait has no effect, not even by what it says of earlier transactions.
         if (vote.kind !== 'wait') this.#state = state
         if (isPrepared(this.#state, prepare)) this.#prepared(prepare.id)

@@ -1,4 +1,4 @@
-import { prefixRange, utf8, type ErrorCode, type GroupId } from '@kvorum/model'
+import { prefixRange, utf8, type ErrorCode, type GroupId, type PutOp, type TxnOp } from '@kvorum/model'
 import { encodeMetaCommand, type AuthCommand } from '@kvorum/placement'
 import type { KvRequest } from '../check/models/kv.js'
 import type { Cluster } from '../cluster/cluster.js'
@@ -187,6 +187,11 @@ export class UserWorkload {
     again()
   }
 
+  #putOf({ random }: Client, group: GroupId, key: string, value: string): PutOp | TxnOp {
+    if (this.#options.transactions !== true || random.chance(0.5)) return put(key, value)
+    return { kind: 'txn', compares: [], success: [put(key, value), get(`${keyPrefix(group)}9`)], failure: [] }
+  }
+
   /** A read or a write in the user's name, and I49 by its answer. */
   #judged(client: Client, group: GroupId, reads: boolean, done: (outcome: Outcome) => void): void {
     const { access } = this.#cluster.observer
@@ -196,7 +201,7 @@ export class UserWorkload {
     access.owns(value, user, group)
     const request: KvRequest = reads
       ? { kind: 'read', op: get(key), serializable: false }
-      : { kind: 'write', op: put(key, value) }
+      : { kind: 'write', op: this.#putOf(client, group, key, value) }
     const before = access.verdict(user, keyPrefix(group))
     client.askKv(group, this.#cluster.histories.get(group)!, request, outcome => {
       const { verdict, version } = access.verdict(user, keyPrefix(group))
