@@ -136,6 +136,7 @@ function addGroup(
 /** Part of the first turn: begins to load every group's state machine. */
 export function loadGroups(turn: Turn, bootstrap: Bootstrap): void {
   considerAdmission(turn)
+  if (bootstrap.mapChanged !== true) turn.state.flushing.founding = [...turn.state.groups.values()]
   for (const group of turn.state.groups.values()) {
     if (!failsClosed(turn, group)) load(turn, group, bootstrap)
   }

@@ -141,6 +141,7 @@ export function receiveHello(
   // Also where an earlier start was trusted: if this node forgot the newer one, it would take the earlier one again.
   peer.trusted = false
   if (peer.recording !== null && sameBoot(peer.recording, identity)) return true
+  peer.way.reaches = new Map()
   peer.recording = { node: from, ...identity }
   turn.state.persisting.peers.push(peer.recording)
   return true
@@ -181,6 +182,8 @@ export function receiveWelcome(turn: Turn, from: NodeId, identity: BootIdentity,
   const peer = state.peers.get(from)
   if (peer !== undefined) peer.level = level
   if (peer !== undefined && sameBoot(state.identity, identity)) peer.listens = true
+  // An earlier roster may have left before there was a connection, or arrived before the peer listened.
+  if (peer?.trusted === true) tellRoster(turn, from)
   state.admission.welcomedBy.add(from)
   considerAdmission(turn)
 }

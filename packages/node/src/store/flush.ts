@@ -4,6 +4,7 @@ import { purgeLog } from '@kvorum/raft'
 import { isCrowded } from '../consensus/beatOutbox.js'
 import { isIdle } from '../state/idle.js'
 import { takeId, type Group, type NodeState, type Turn } from '../state/state.js'
+import { holdForFoundings } from './foundings.js'
 import { bytesUpTo, countPurged, purgeableByBytes } from './logBytes.js'
 import { oldestHold } from './tasks.js'
 
@@ -28,6 +29,8 @@ export interface Flushing {
   readonly flushed: Map<GroupId, { readonly applied: Index; readonly whole: boolean }>
   /** Groups that wrote since the last batch. */
   readonly dirty: Set<Group>
+  /** Groups of the first map that are still loading; see foundings.ts. */
+  founding: readonly Group[]
   /** Called when the next synced batch is done. */
   afterSync: ((turn: Turn) => void)[]
 }
@@ -55,6 +58,7 @@ export const createFlushing = (): Flushing => ({
   stored: [],
   flushed: new Map(),
   dirty: new Set(),
+  founding: [],
   afterSync: [],
 })
 
@@ -62,6 +66,10 @@ export const createFlushing = (): Flushing => ({
 export function driveFlush(turn: Turn): void {
   const { flushing, overlay, options } = turn.state
   dropStored(turn)
+  if (holdForFoundings(turn.state)) {
+    flushing.lastAt = turn.now
+    return
+  }
   for (const group of flushing.dirty)
     if (wantsPurge(turn, group) && !awaitsSync(flushing, group)) flushing.wantSync = true
   const { flushBytes, flushRows } = options.limits
