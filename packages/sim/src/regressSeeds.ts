@@ -430,4 +430,34 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'a leader removed itself just after a merge, and took the only copy of the right half with it',
   },
+  {
+    seed: 5,
+    profile: 'shardQuota',
+    draw: 13,
+    found: 'an alarm was acknowledged before a shard on other members followed it',
+  },
+  {
+    seed: 24,
+    profile: 'fewReplicas',
+    draw: 13,
+    found: 'a removed member had the only copy of a shard, and never learned where to move it',
+  },
+  {
+    seed: 1226,
+    profile: 'fewReplicas',
+    draw: 13,
+    found: 'a member missed the roster after its restart, and refused a leader that had joined meanwhile',
+  },
+  {
+    seed: 2143,
+    profile: 'fewReplicas',
+    draw: 13,
+    found: 'a changed map reached the store before a shard of the first map was founded there',
+  },
+  {
+    seed: 2687,
+    profile: 'fewReplicas',
+    draw: 13,
+    found: 'messages went through a member that passed nothing on since its restart',
+  },
 ]

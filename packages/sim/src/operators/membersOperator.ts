@@ -99,6 +99,9 @@ export class MembersOperator {
   #follow(): void {
     const { nodes, world, observer, schedule } = this.#cluster
     schedule.after(FOLLOW_EVERY, 'operator', () => this.#follow())
+    const removed = this.#cluster.leaderOf(META_GROUP)?.state?.groups.get(META_GROUP)?.machine.meta
+      ?.membership.removed
+    for (const { node, peerUrls } of removed ?? []) world.addresses.move(peerUrls[0]!, stationOf(node))
     for (const { node, urls } of observer.members.latest.members) {
       world.addresses.move(urls[0]!, stationOf(node))
       const member = nodes.find(({ id }) => id === node)
