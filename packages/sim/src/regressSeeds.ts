@@ -460,4 +460,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'messages went through a member that passed nothing on since its restart',
   },
+  {
+    seed: 5251,
+    profile: 'fewReplicas',
+    draw: 13,
+    found: 'a removed member was told to stop while a split that needed its vote was being replayed',
+  },
 ]

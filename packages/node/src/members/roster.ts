@@ -158,7 +158,7 @@ function leaveIfRemoved(turn: Turn): void {
   if (isRemoved(state) && !isCounted(state, state.options.self)) fatal(turn, REFUSAL_SENTENCES.removedMember)
 }
 
-/** Whether a group of this node still names it, in what is in force or in what is committed. */
+/** Whether a group of this node still names it, in what is in force, committed or applied. */
 const isCounted = (state: NodeState, node: NodeId): boolean =>
   [...state.groups.values()].some(group => countsIn(group, node))
 
@@ -185,12 +185,14 @@ export function isNeededElsewhere(state: NodeState, node: NodeId): boolean {
 const isNamed = (state: NodeState, node: NodeId): boolean =>
   [...state.groups.values()].some(group => group.raft !== null && !group.raft.lost && countsIn(group, node))
 
-function countsIn({ raft, quarantined }: Group, node: NodeId): boolean {
+function countsIn({ raft, machine, quarantined }: Group, node: NodeId): boolean {
   if (raft === null) return quarantined === null
   // Without state, what the group has decided since is not known here.
   if (raft.lost) return true
   const names = (replicas: readonly { readonly node: NodeId }[]): boolean =>
     replicas.some(replica => replica.node === node)
+  // A split that is still to be applied gives the new shard the members of its time.
+  if (machine.kind === 'shard' && names(machine.config?.value.replicas ?? [])) return true
   return names(raft.config.replicas) || names(configAt(raft, raft.commit).replicas)
 }
 

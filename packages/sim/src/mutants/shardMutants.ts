@@ -350,5 +350,15 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     draw: 13,
     seeds: [35],
   },
+  {
+    id: 'M90',
+    title: 'a removed member is told to stop before a split that counts on its vote is replayed',
+    file: 'node/dist/members/roster.js',
+    text: "machine.kind === 'shard' && names(",
+    replacement: 'false && names(',
+    profile: 'fewReplicas',
+    draw: 13,
+    seeds: [5251],
+  },
   ...MERGE_MUTANTS,
 ]
