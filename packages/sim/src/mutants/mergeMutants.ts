@@ -8,7 +8,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'if (isFrozen(right.machine))',
     replacement: 'if (true)',
     profile: 'merges',
-    seeds: [4],
+    seeds: [23],
   },
   {
     id: 'M68',
@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isFrozen(machine))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [31],
+    seeds: [1],
   },
   {
     id: 'M69',
@@ -62,7 +62,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isUseless(state, group))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [4],
+    seeds: [13],
   },
   {
     id: 'M74',
@@ -80,7 +80,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'mustAskHome(turn.state, group, call)',
     replacement: 'false',
     profile: 'resends',
-    seeds: [1],
+    seeds: [2],
   },
   {
     id: 'M78',

@@ -40,7 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'delays',
     draw: 3,
-    seeds: [6],
+    seeds: [1],
   },
   {
     id: 'M9',
@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (raft.role !== 'leader' || raft.commit < raft.termStart)",
     replacement: "if (raft.role !== 'leader')",
     profile: 'elections',
-    seeds: [7],
+    seeds: [1],
     breaks: 'I39',
   },
   {
@@ -91,7 +91,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (isJoint(raft.config) || newestConfig(raft).index > raft.commit)',
     replacement: 'if (isJoint(raft.config))',
     profile: 'members',
-    seeds: [5],
+    seeds: [6],
     breaks: 'I12',
   },
   {
@@ -101,7 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'Math.min(reachedBy(config.voters, match), reachedBy(config.outgoing, match))',
     replacement: 'reachedBy(config.voters, match)',
     profile: 'members',
-    seeds: [18],
+    seeds: [4],
     breaks: 'I8',
   },
   {
@@ -177,7 +177,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (reply !== undefined)\n        return { kind: 'repeated', reply };",
     replacement: '',
     profile: 'swarm',
-    seeds: [5],
+    seeds: [9],
     breaks: 'I41',
   },
   {
@@ -238,7 +238,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (!isOwn(command) && !passesFence(',
     replacement: 'if (false && !passesFence(',
     profile: 'swarm',
-    seeds: [5],
+    seeds: [6],
     breaks: 'I37',
   },
   {
@@ -259,7 +259,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'for (const member of verdict.differing)',
     replacement: 'for (const member of [])',
     profile: 'upkeep',
-    seeds: [1],
+    seeds: [2],
     breaks: 'I52',
   },
   {
@@ -337,7 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'const turns = 0;\n    group.opening = null;',
     profile: 'blackouts',
     virtualSeconds: 16,
-    seeds: [1],
+    seeds: [15],
     breaks: 'I55',
   },
 ]

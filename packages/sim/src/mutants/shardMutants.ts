@@ -48,7 +48,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'rowsOf(right);',
     profile: 'shards',
     draw: 7,
-    seeds: [3],
+    seeds: [1],
     breaks: 'I5',
   },
   {
@@ -98,7 +98,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [23],
+    seeds: [29],
     breaks: 'I39',
   },
   {
@@ -143,7 +143,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 7,
-    seeds: [9],
+    seeds: [2],
     breaks: 'I30',
   },
   {
@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'mayHaveSplitAhead(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [6],
+    seeds: [43],
   },
   {
     id: 'M65',
@@ -273,7 +273,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: ' && row.key[0] !== TABLES.past)',
     replacement: ')',
     profile: 'shards',
-    seeds: [1],
+    seeds: [7],
   },
   {
     id: 'M81',
@@ -282,7 +282,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isFilling(group) && isAsked(call)',
     replacement: 'isFilling(group) && !isUnchecked(group) && isAsked(call)',
     profile: 'catchUps',
-    seeds: [21],
+    seeds: [1],
   },
   {
     id: 'M82',
@@ -348,7 +348,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'pairMerges',
     draw: 13,
-    seeds: [35],
+    seeds: [104],
   },
   {
     id: 'M90',
