@@ -5,6 +5,7 @@ import {
   LEVEL,
   META_GROUP,
   nodeId,
+  utf8,
   type Incarnation,
   type JoinAnswer,
 } from '@kvorum/model'
@@ -12,6 +13,7 @@ import { joinAnswer, newcomerBootstrap } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put, reply } from './requests.js'
+import { write } from './threeShards.js'
 
 function order(node: MiniNode, command: MetaCommand): void {
   reply(node.cluster.ask(node, { kind: 'meta', command: encodeMetaCommand(command) }))
@@ -131,4 +133,37 @@ t.test('a member is not removed while the only copy of a shard is still moving a
   cluster.until(() => !holder.state.groups.has(groupId(1)))
   cluster.run(1_000)
   t.ok(cluster.ask(first, { kind: 'meta', command }).ok)
+})
+
+t.test('the leader of a shard never removes itself, even if its handover keeps failing', async t => {
+  const cluster = new MiniCluster({ nodes: 4, replicas: 3, oracle: true })
+  const first = cluster.nodes[0]!
+  cluster.until(() => cluster.leaderOf(1) === first)
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.message.kind === 'timeoutNow'
+  const [before, nodes] = [[1n, 2n, 3n].map(nodeId), [2n, 3n, 4n].map(nodeId)]
+  order(first, { kind: 'placeShard', group: groupId(1), before, nodes, override: false })
+  cluster.run(5_000)
+  t.equal(votersIn(cluster), '1,2,3,4')
+  cluster.isLost = () => false
+  cluster.until(() => votersIn(cluster) === '2,3,4')
+})
+
+t.test('a member stays in a shard whose split is committed but not applied', async t => {
+  const cluster = new MiniCluster({ oracle: true })
+  cluster.nodesMayEnd = true
+  const [first, , leaving] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  cluster.run(1_000)
+  t.equal(cluster.leaderOf(1), first)
+  first.storeDelay = 2_000
+  first.request(write({ kind: 'delete', range: ALL, prevKv: false }))
+  cluster.run(20)
+  order(first, { kind: 'splitShard', at: utf8('m'), group: null })
+  cluster.run(50)
+  order(first, { kind: 'removeMember', node: leaving.id, strict: false })
+  cluster.run(500)
+  t.notOk(first.state.groups.has(groupId(2)), 'the split waits behind the delete')
+  t.equal(votersIn(cluster), '1,2,3')
+  first.storeDelay = 1
+  cluster.until(() => leaving.fatal !== null, 30_000)
+  t.ok(cluster.ask(first, put('z', 'v')).ok)
 })
