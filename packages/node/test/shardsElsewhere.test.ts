@@ -1,5 +1,14 @@
 import t from 'tap'
-import { groupId, nodeId, TRUSTED, utf8, type ClientRequest, type ClientResult } from '@kvorum/model'
+import {
+  groupId,
+  META_GROUP,
+  nodeId,
+  TRUSTED,
+  utf8,
+  type ClientRequest,
+  type ClientResult,
+} from '@kvorum/model'
+import type { Parcel } from '@kvorum/node'
 import { encodeMetaCommand, type AuthCommand, type MetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { put, reply } from './requests.js'
@@ -64,4 +73,24 @@ t.test('a split that waits for a compaction does not hold up a change of rights'
   reply(cluster.ask(leader, SPLIT))
   t.equal(codeOf(cluster.ask(leader, auth({ kind: 'enable' }))), 'ok')
   t.equal(holder.state.shards.shards.length, 1, 'the split still waits')
+})
+
+t.test('rights that a deposed leader acknowledges hold in a shard that its successor split off', async t => {
+  const { cluster, leader, holder } = apart()
+  const successor = cluster.nodes[2]!
+  const isFence = (parcel: Parcel): boolean =>
+    parcel.kind === 'request' && parcel.request.kind === 'authFence'
+  cluster.isLost = isFence
+  const enabling = leader.request(auth({ kind: 'enable' }))
+  cluster.run(50)
+  reply(cluster.ask(leader, { kind: 'moveLeader', to: successor.id, group: META_GROUP }))
+  cluster.cut.add(`${successor.id}>${leader.id}`)
+  successor.request(SPLIT)
+  cluster.run(500)
+
+  cluster.isLost = parcel => isFence(parcel) && parcel.kind === 'request' && parcel.group !== SHARD
+  cluster.until(() => leader.results.has(enabling))
+  t.equal(codeOf(leader.results.get(enabling)!), 'ok')
+  cluster.until(() => cluster.leaderOf(2) !== undefined)
+  for (const key of ['a', 'z']) t.equal(codeOf(cluster.ask(holder, put(key, 'v'))), 'authOutdated', key)
 })

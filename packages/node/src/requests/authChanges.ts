@@ -3,8 +3,8 @@ import type { SplitOperation } from '@kvorum/placement'
 import type { HeldAnswer } from '../calls/authFences.js'
 import { answerCall, openCall } from '../calls/calls.js'
 import { leads, metaOf } from '../state/membership.js'
-import type { Group, NodeState, Turn } from '../state/state.js'
-import { fenceHere } from '../transactions/fencing.js'
+import type { NodeState, Turn } from '../state/state.js'
+import { appliedFence, fenceHere } from '../transactions/fencing.js'
 import { routeCall } from './dispatch.js'
 
 /** Users and roles as the meta group has them here; null while it has no state. */
@@ -42,13 +42,6 @@ function sendFences(turn: Turn, auth: AuthState): void {
     const call = openCall(turn, { kind: 'self' }, { kind: 'authFence', group, fence }, until)
     if (call !== null) routeCall(turn, call)
   }
-}
-
-/** By its own replica, if it has one, or by what the shard's leader answered. */
-function appliedFence(state: NodeState, group: Group['id']): number {
-  const here = state.groups.get(group)
-  const own = here === undefined ? 0 : fenceHere(here)
-  return Math.max(own, state.authFences.applied.get(group) ?? 0)
 }
 
 /** A split may have happened elsewhere before the fence arrived. Then the left half's fence says nothing about the right half. */

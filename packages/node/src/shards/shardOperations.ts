@@ -8,8 +8,9 @@ import {
 } from '@kvorum/model'
 import type { MetaCommand, ShardOperation } from '@kvorum/placement'
 import { openCall, type Call } from '../calls/calls.js'
-import { leads } from '../state/membership.js'
-import { note, type Turn } from '../state/state.js'
+import { leads, metaOf } from '../state/membership.js'
+import { note, type NodeState, type Turn } from '../state/state.js'
+import { appliedFence } from '../transactions/fencing.js'
 
 /**
  * The meta group's leader carries out what is pending on shards: it sends each to the leader of its shard, and when the
@@ -17,7 +18,13 @@ import { note, type Turn } from '../state/state.js'
  * the log stands.
  */
 export interface UnderWay {
-  readonly call: Call
+  /** Null: not sent yet. */
+  call: Call | null
+  /**
+   * The shard must hold this fence before it is split. An earlier leader may still acknowledge that change of rights, and it
+   * knows nothing of the right half.
+   */
+  readonly neededFence: number
   /** What came of it; null: nothing yet. */
   outcome: 'done' | 'impossible' | null
   /** The shard held this fence and then refused the split for the time being, so the right half will inherit it. */
@@ -42,13 +49,23 @@ function drive(
 ): void {
   const { state } = turn
   const { right } = operation
-  const underWay = state.operating.get(right)
-  if (underWay?.outcome === 'done') propose(turn, { kind: 'finishSplit', right })
-  else if (underWay?.outcome === 'impossible') propose(turn, { kind: 'abandonSplit', right })
-  else if (underWay === undefined || underWay.call.done) send(turn, operation)
+  const underWay = state.operating.get(right) ?? begin(state, right)
+  if (underWay.outcome === 'done') propose(turn, { kind: 'finishSplit', right })
+  else if (underWay.outcome === 'impossible') propose(turn, { kind: 'abandonSplit', right })
+  else if (maySend(state, operation, underWay)) send(turn, operation, underWay)
 }
 
-function send(turn: Turn, operation: ShardOperation): void {
+function begin(state: NodeState, right: GroupId): UnderWay {
+  const neededFence = metaOf(state)?.auth.fence ?? 0
+  const underWay: UnderWay = { call: null, neededFence, outcome: null, inheritedFence: 0 }
+  state.operating.set(right, underWay)
+  return underWay
+}
+
+const maySend = (state: NodeState, { group }: ShardOperation, { call, neededFence }: UnderWay): boolean =>
+  call === null ? appliedFence(state, group) >= neededFence : call.done
+
+function send(turn: Turn, operation: ShardOperation, underWay: UnderWay): void {
   const { state } = turn
   const { right } = operation
   const due = turn.now + state.options.electionTimeoutMs * 2
@@ -57,8 +74,7 @@ function send(turn: Turn, operation: ShardOperation): void {
     operationEnded(later, right, result.ok ? null : result.error.code, fence)
   const call = openCall(turn, { kind: 'own', done }, requestOf(operation), due)
   if (call === null) return
-  const inheritedFence = state.operating.get(right)?.inheritedFence ?? 0
-  state.operating.set(right, { call, outcome: null, inheritedFence })
+  underWay.call = call
   call.group = operation.group
   turn.routing.push(call)
 }

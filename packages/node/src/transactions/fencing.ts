@@ -1,7 +1,7 @@
 import type { ReplyHeader, TransactionId } from '@kvorum/model'
 import { sameTransaction } from '@kvorum/placement'
 import { answerCall, type Call } from '../calls/calls.js'
-import type { Group, Turn } from '../state/state.js'
+import type { Group, NodeState, Turn } from '../state/state.js'
 
 /**
  * A transaction is judged by users and roles when it is prepared, and decided later. So a change of them is acknowledged
@@ -31,6 +31,13 @@ export function fenceHere(group: Group): number {
   if (fencing.before.length > 0)
     fencing.before = fencing.before.filter(id => prepared.some(other => sameTransaction(other.id, id)))
   return fencing.before.length === 0 ? revision : 0
+}
+
+/** The newest fence that holds in a shard: by this node's replica, or by what the shard's leader answered. */
+export function appliedFence(state: NodeState, group: Group['id']): number {
+  const here = state.groups.get(group)
+  const own = here === undefined ? 0 : fenceHere(here)
+  return Math.max(own, state.authFences.applied.get(group) ?? 0)
 }
 
 /** Answers now, or when the fence holds. */

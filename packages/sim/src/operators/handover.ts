@@ -90,7 +90,8 @@ export class Handover {
   }
 }
 
-const hasSentSplit = ({ state }: SimNode): boolean => (state?.operating.size ?? 0) > 0
+const hasSentSplit = ({ state }: SimNode): boolean =>
+  [...(state?.operating.values() ?? [])].some(({ call }) => call !== null)
 
 const beginsSnapshot = ({ state }: SimNode): boolean =>
   [...(state?.groups.values() ?? [])].some(({ id, installing }) => id !== META_GROUP && installing !== null)
