@@ -80,6 +80,14 @@ t.test('I50: a put that is carried out while NOSPACE is known to be up', async t
   t.throws(() => access.putApplied('b', prefix), /^I50: /)
 })
 
+t.test('I50: a transaction may commit under NOSPACE only if it was prepared before', async t => {
+  const access = new Access()
+  access.roomReserved(groupId(1))
+  access.noSpace.acknowledged(access.noSpace.asked(true))
+  t.doesNotThrow(() => access.putApplied('a', prefix, true))
+  t.throws(() => access.roomReserved(groupId(1)), /^I50: /)
+})
+
 t.test('the reference refuses what is outdated, and what has no room', async t => {
   const refusals = new Refusals()
   const write = { kind: 'write' as const, op: put('key', 'x'.repeat(100)) }

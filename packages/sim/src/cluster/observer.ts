@@ -399,6 +399,7 @@ export class Observer {
     if (truth.group === META_GROUP && entry.kind === 'normal') {
       this.access.metaApplied(decodeMetaCommand(entry.data))
     }
+    if (deed.reservedRoom === true) this.access.roomReserved(truth.group)
     if (deed.right !== undefined) this.truths.born(deed.right)
     if (deed.command?.kind === 'compact' && !deed.refused) {
       this.truths.compacted(deed.command.revision)

@@ -76,7 +76,12 @@ export class Access {
     this.#owners.set(value, { user, group })
   }
 
-  /** A put was carried out somewhere for the first time. One that `wasPrepared` was given its room then, perhaps before the alarm. */
+  /** A transaction with puts was prepared. It may commit later, whatever the alarm says by then. */
+  roomReserved(group: GroupId): void {
+    check(this.noSpace.settled !== true, 'I50', () => ({ group, prepared: 'although NOSPACE is up' }))
+  }
+
+  /** A put was carried out somewhere for the first time. If it `wasPrepared`, `roomReserved` has checked the alarm. */
   putApplied(value: string, prefix: (group: GroupId) => string, wasPrepared = false): void {
     check(wasPrepared || this.noSpace.settled !== true, 'I50', () => ({
       value,

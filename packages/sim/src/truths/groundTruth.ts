@@ -3,6 +3,8 @@ import {
   commandHeader,
   compareBytes,
   decodeShardCommand,
+  decodeWork,
+  isOperation,
   type Entry,
   type GroupId,
   type Index,
@@ -24,7 +26,7 @@ import { evaluate } from '../check/kvReference.js'
 import { Truth } from '../check/kvView.js'
 import { TransactionEnds, type Outcomes } from '../invariants/transactionEnds.js'
 import { LeaseTruth } from './leaseTruth.js'
-import { Refusals } from './refusals.js'
+import { Refusals, wantedBy } from './refusals.js'
 import { SessionTruth } from './sessionTruth.js'
 import { endOfLease, TransactionTruth, type Objections } from './transactionTruth.js'
 import { Failure } from '../invariants/failure.js'
@@ -41,6 +43,8 @@ export interface Deed {
   readonly ends?: LeaseId
   /** Its revision came from the oracle. */
   readonly stamped?: boolean
+  /** A transaction that needs room has been prepared. */
+  readonly reservedRoom?: boolean
   /** What was split off. */
   readonly right?: GroundTruth
 }
@@ -128,7 +132,7 @@ export class GroundTruth {
     if (command.kind === 'leaseRevoke' && this.#elsewhere.isElsewhere(command.id)) return refused
     const isOutdated = this.#refusals.isOutdated(command, authRevision)
     const isWithoutRoom = this.#refusals.isWithoutRoom(command, range)
-    if (command.kind === 'prepare') return this.#takePart(command, { isOutdated, isWithoutRoom })
+    if (command.kind === 'prepare') return this.#prepare(command, range, { isOutdated, isWithoutRoom })
     if (isOutdated) return refused
     if (!ownsCommand(range, command)) return refused
     if (session !== null && !this.#firstTime(session)) return refused
@@ -257,6 +261,14 @@ export class GroundTruth {
       case 'split':
         return { command, refused: false, change: null }
     }
+  }
+
+  #prepare(command: ShardCommand & { kind: 'prepare' }, range: KeyRange, objections: Objections): Deed {
+    const isNew = !this.#transactions.has(command.prepare)
+    const deed = this.#takePart(command, objections)
+    const work = decodeWork(command.prepare.work)
+    const needsRoom = isOperation(work) && wantedBy(work.op, range) > 0
+    return { ...deed, reservedRoom: isNew && needsRoom && this.#transactions.has(command.prepare) }
   }
 
   #takePart(command: ShardCommand, objections: Objections = {}): Deed {

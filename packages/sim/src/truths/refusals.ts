@@ -115,7 +115,7 @@ const charge = ({ key, value }: { readonly key: Uint8Array; readonly value: Uint
   VERSION_BYTES + key.length + value.length
 
 /** In the branch that takes more. */
-function wantedBy(op: Op, range: KeyRange): number {
+export function wantedBy(op: Op, range: KeyRange): number {
   if (op.kind === 'put') return rangeContains(range, op.key) ? charge(op) : 0
   if (op.kind !== 'txn') return 0
   const [then, otherwise] = [op.success, op.failure].map(ops =>

@@ -105,6 +105,10 @@ export class TransactionTruth {
     if (!this.hasLocks && !hasCommit) this.#state = { ...this.#state, frozen: true }
   }
 
+  has(prepare: TransactionPrepare): boolean {
+    return isPrepared(this.#state, prepare)
+  }
+
   isEnding(lease: LeaseId): boolean {
     return isLeaseEnding(this.#state, lease)
   }
