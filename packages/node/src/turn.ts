@@ -29,6 +29,7 @@ import {
   passOn,
   receiveReaches,
   sendings,
+  welcomedDirectly,
 } from './members/ways.js'
 import { nextPersist, orderPersist, persisted, persistRefused } from './persisting.js'
 import { askCurrent } from './reads/currentReads.js'
@@ -36,6 +37,7 @@ import { holdState, openHolds } from './reads/holds.js'
 import { driveStandings } from './reads/standing.js'
 import { receiveChunk } from './replicas/snapshotInstall.js'
 import { openSources, receivePull } from './replicas/snapshotSend.js'
+import { settleAlarms } from './requests/alarmChanges.js'
 import { driveAuthChanges } from './requests/authChanges.js'
 import { cancelCall, receiveForwarded, receiveReply, receiveRequest, routeOwn } from './requests/dispatch.js'
 import { settleGroup } from './settle.js'
@@ -100,6 +102,7 @@ function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void):
   tendDiskRoom(it)
   settle(it)
   if (state.authFences.moved) driveAuthChanges(it)
+  if (state.alarms.moved) settleAlarms(it)
   driveStandings(it)
   openSources(it)
   openHolds(it)
@@ -109,7 +112,7 @@ function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void):
   driveCompactionPass(it)
   sendBeats(it)
   skipMovedTimers(it)
-  if (hasNews(state) || state.authFences.moved) it.out.again = true
+  if (hasNews(state) || state.authFences.moved || state.alarms.moved) it.out.again = true
   state.lastTurnAt = now
   it.out.send = sendings(it)
   it.out.wakeAt = nextWake(it)
@@ -225,6 +228,7 @@ function takeParcel(it: Turn, from: NodeId, parcel: Parcel): void {
       return
     case 'welcome':
       receiveWelcome(it, from, parcel.identity, parcel.level)
+      welcomedDirectly(it, peer)
       return
     case 'refused':
       receiveRefused(it, from, parcel.reason, parcel.identity)
@@ -300,8 +304,8 @@ function takeRelayed(it: Turn, through: NodeId, { from, identity, message }: Rel
   if (peer === undefined || isOfEarlierStart(peer, identity)) return
   if (message.kind === 'hello') {
     if (message.identity.nonce === identity.nonce) takeHello(it, peer, message, through)
-  } else if (message.kind === 'welcome' || message.kind === 'refused' || isTrustedAs(peer, identity))
-    takeParcel(it, from, message)
+  } else if (message.kind === 'welcome') receiveWelcome(it, from, message.identity, message.level)
+  else if (message.kind === 'refused' || isTrustedAs(peer, identity)) takeParcel(it, from, message)
 }
 
 type Relayed = Extract<Parcel, { kind: 'relayed' }>

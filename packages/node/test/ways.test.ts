@@ -168,10 +168,9 @@ t.test('a member that starts again behind a cut link is let in through the third
   t.ok(b.state.peers.get(a.id)!.trusted && a.state.peers.get(b.id)!.listens)
 })
 
-t.test('an introduction that comes late does not keep two members from each other', async t => {
-  const cluster = spread()
-  const nodes = cluster.nodes as [MiniNode, MiniNode, MiniNode]
-  const [a, b, c] = nodes
+/** An old hello of the first member reaches the third through the second. */
+function introduceLate(cluster: MiniCluster): void {
+  const [a, b, c] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
   const { identity, options } = a.state
   const message = {
     kind: 'hello',
@@ -182,8 +181,25 @@ t.test('an introduction that comes late does not keep two members from each othe
     level: LEVEL,
   } as const
   c.put({ kind: 'parcels', from: b.id, parcels: [{ kind: 'relayed', from: a.id, identity, message }] })
+}
+
+t.test('an introduction that comes late does not keep two members from each other', async t => {
+  const cluster = spread()
+  const nodes = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  const [a, , c] = nodes
+  introduceLate(cluster)
   cluster.until(() => !isDirect(a.state.peers.get(c.id)!) && !isDirect(c.state.peers.get(a.id)!))
   cluster.until(() => nodes.every(({ state }) => [...state.peers.values()].every(isDirect)))
   cluster.run(2_000)
   t.ok(nodes.every(({ state }) => [...state.peers.values()].every(isDirect)))
+})
+
+t.test('a detour ends even if the other member never heard of it', async t => {
+  const cluster = spread()
+  const [a, , c] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  cluster.isLost = parcel => parcel.kind === 'relay' && parcel.message.kind === 'hello'
+  introduceLate(cluster)
+  cluster.until(() => !isDirect(c.state.peers.get(a.id)!))
+  cluster.run(2_000)
+  t.ok(isDirect(c.state.peers.get(a.id)!))
 })

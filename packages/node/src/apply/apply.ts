@@ -50,7 +50,7 @@ import { fatal, hurryDuties, note, type Group, type Turn } from '../state/state.
 import { runTask, type Work } from '../store/tasks.js'
 import { answerFence, fenceHere, releaseFences } from '../transactions/fencing.js'
 import { waitForLocks } from '../transactions/lockOrder.js'
-import { answerAlarm, settleAlarms } from '../requests/alarmChanges.js'
+import { answerAlarm, recheckAlarms } from '../requests/alarmChanges.js'
 import { alarmsChanged } from '../upkeep/alarms.js'
 import { publish } from '../watch/publish.js'
 import { proposalLost } from './lostProposal.js'
@@ -399,7 +399,7 @@ function entryApplied(
     turn.state.authFences.moved = true
   if (command?.kind === 'split' || command?.kind === 'freeze') splitEntryApplied(turn, group, entry.term)
   if (command?.kind === 'freeze') freezeApplied(turn, group)
-  if (command?.kind === 'guard' || command?.kind === 'reclaim') settleAlarms(turn)
+  if (command?.kind === 'guard' || command?.kind === 'reclaim') recheckAlarms(turn)
   if (applied !== null && !applied.result.ok) noticeNoSpace(turn, group, applied.result.error.code)
   answerProposal(turn, group, entry, applied, outcome)
 }

@@ -14,7 +14,7 @@ import { note, sendTo, type Group, type NodeState, type Turn } from '../state/st
 import type { Orders, Parcel } from '../state/types.js'
 import { introduce, type Peer } from './identity.js'
 import { levelOf } from './levels.js'
-import type { Through } from './way.js'
+import type { Through, Way } from './way.js'
 
 /**
  * Which way messages go. A member that this node does not reach is reached through one that both reach, so that one
@@ -85,7 +85,7 @@ function followWay(turn: Turn, peer: Peer): void {
   if (peer.connected === reached && isSame(way.through, through)) return
   // What went through another member still arrives when the direct way is there again.
   if (peer.connected && !(way.direct && through === null)) wayLost(turn, peer)
-  const hasAsked = way.through !== null && way.askAt === Infinity
+  const hasAsked = hasAskedDirectly(way)
   const { electionTimeoutMs } = turn.state.options
   way.through = through
   peer.connected = reached
@@ -172,6 +172,14 @@ export function heardFrom(turn: Turn, peer: Peer, through: NodeId | null): void 
   if (!(wasThrough && through === null)) forwardsLost(turn, peer.node, isAnswer ? 'harmless' : 'all')
   followWays(turn)
 }
+
+/** A peer that answers over its own connection reaches this node. If it never heard of the detour, it sends no new hello. */
+export function welcomedDirectly(turn: Turn, peer: Peer): void {
+  const { way } = peer
+  if (way.heardThrough !== null && hasAskedDirectly(way)) heardFrom(turn, peer, null)
+}
+
+const hasAskedDirectly = ({ through, askAt }: Way): boolean => through !== null && askAt === Infinity
 
 export function receiveReaches({ state }: Turn, from: NodeId, reached: readonly ReachedPeer[]): void {
   const peer = state.peers.get(from)

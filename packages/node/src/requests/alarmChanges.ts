@@ -4,7 +4,7 @@ import { answerCall, finishCall, type Call } from '../calls/calls.js'
 import { askPart } from '../calls/gather.js'
 import { isReadElsewhere } from '../calls/remotes.js'
 import { metaOf } from '../state/membership.js'
-import type { Group, Turn } from '../state/state.js'
+import type { NodeState, Turn } from '../state/state.js'
 
 /** An answer that waits until the shards follow the alarms of `version`. */
 export interface Settling {
@@ -25,7 +25,12 @@ export function answerAlarm(turn: Turn, call: Call, header: ReplyHeader, body: U
   const { state, now } = turn
   const version = metaOf(state)?.alarms.version ?? 0
   state.alarms.waiting.push({ call, header, body, version, roomBy: now + ROOM_MS, elsewhere: new Map() })
-  settleAlarms(turn)
+  recheckAlarms(turn)
+}
+
+/** Has the waiting answers checked at the end of the turn. */
+export function recheckAlarms({ state: { alarms } }: Turn): void {
+  alarms.moved = alarms.waiting.length > 0
 }
 
 /**
@@ -41,12 +46,14 @@ export function confirmAlarms(turn: Turn, call: Call): void {
 
 export function settleAlarms(turn: Turn): void {
   const { alarms } = turn.state
+  alarms.moved = false
   if (alarms.waiting.length === 0) return
   // A call that has timed out waits no longer, whatever becomes of the shards.
   const waiting = alarms.waiting.filter(({ call }) => !call.done)
   for (const item of waiting) askElsewhere(turn, item)
-  const settled = waiting.filter(item => isSettled(turn, item))
-  alarms.waiting = waiting.filter(item => !settled.includes(item))
+  const here = progressHere(turn.state)
+  const settled = new Set(waiting.filter(item => isSettled(turn, item, here)))
+  alarms.waiting = waiting.filter(item => !settled.has(item))
   for (const { call, header, body } of settled) answerCall(turn, call, header, body)
 }
 
@@ -70,13 +77,27 @@ function unsettledElsewhere({ state }: Turn, { call, elsewhere }: Settling): Gro
     .filter(id => elsewhere.get(id) !== 'settled' && isReadElsewhere(state, id))
 }
 
-const isSettled = (turn: Turn, item: Settling): boolean =>
-  [...turn.state.groups.values()].every(group => isSettledHere(turn, group, item)) &&
-  unsettledElsewhere(turn, item).length === 0
-
-function isSettledHere({ state, now }: Turn, group: Group, { version, roomBy }: Settling): boolean {
-  if (group.range === null || group.quarantined !== null || isReadElsewhere(state, group.id)) return true
-  const { shard } = group.machine
-  if (shard === null || shard.guard.version < version) return false
-  return now >= roomBy || !(hasPhysicalCompaction(shard) || reclaimable(shard) !== null)
+/** How far the slowest of the replicas on this node has come. */
+interface Progress {
+  /** Of the alarms that it follows. */
+  readonly version: number
+  readonly isCompacting: boolean
 }
+
+function progressHere(state: NodeState): Progress {
+  let version = Infinity
+  let isCompacting = false
+  for (const { id, range, quarantined, machine } of state.groups.values()) {
+    if (range === null || quarantined !== null || isReadElsewhere(state, id)) continue
+    const { shard } = machine
+    if (shard === null) return { version: -Infinity, isCompacting }
+    version = Math.min(version, shard.guard.version)
+    isCompacting ||= hasPhysicalCompaction(shard) || reclaimable(shard) !== null
+  }
+  return { version, isCompacting }
+}
+
+const isSettled = (turn: Turn, item: Settling, here: Progress): boolean =>
+  here.version >= item.version &&
+  (turn.now >= item.roomBy || !here.isCompacting) &&
+  unsettledElsewhere(turn, item).length === 0

@@ -21,6 +21,8 @@ import { bytesHeld, quotaLeft } from './shardQuota.js'
 export interface AlarmDuty {
   /** Changes that are made, and wait until the shards refuse by them. */
   waiting: Settling[]
+  /** Some of them may be over. They are all checked together, once in a turn. */
+  moved: boolean
   /** The quota refused something at this node, which leads: there has to be an alarm. */
   spaceRanOut: boolean
   /** Whom it refused, and who has not heard of it yet. */
@@ -31,6 +33,7 @@ export interface AlarmDuty {
 
 export const createAlarmDuty = (): AlarmDuty => ({
   waiting: [],
+  moved: false,
   spaceRanOut: false,
   refused: [],
   askedUntil: new Map(),
