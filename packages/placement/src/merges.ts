@@ -15,7 +15,7 @@ import {
 import type { MetaSection } from './metaSections.js'
 import type { MetaState } from './metaState.js'
 import { isBusy, wantedNodes } from './placing.js'
-import { checkShardMap } from './shardMap.js'
+import { checkShardMap, descriptorOf } from './shardMap.js'
 
 /**
  * A merge that has begun. There is one at a time, and it is never taken back: the leader of the left shard carries it out.
@@ -93,17 +93,13 @@ export function finishMerge(state: MetaState, right: GroupId): Result<Reply> {
   return DONE
 }
 
-const groupsOnMaps = new WeakMap<MetaState['shards'], ReadonlySet<GroupId>>()
-
 /** Whether the shard was merged into another one. Numbers are given once, so this never becomes false again. */
 export function wasAbsorbed(
   { level, shards: map, nextGroup, operations }: MetaState,
   group: GroupId,
 ): boolean {
   if (level < MERGES_FROM_LEVEL || group === META_GROUP || group >= nextGroup) return false
-  let known = groupsOnMaps.get(map)
-  if (known === undefined) groupsOnMaps.set(map, (known = new Set(map.shards.map(shard => shard.group))))
-  return !known.has(group) && !operations.some(({ right }) => right === group)
+  return descriptorOf(map, group) === undefined && !operations.some(({ right }) => right === group)
 }
 
 export const MERGE_SECTION: MetaSection = {

@@ -54,6 +54,15 @@ export function checkShardMap(map: ShardMap): void {
   assert(problem === null, () => problem ?? '')
 }
 
+const byGroup = new WeakMap<ShardMap, ReadonlyMap<GroupId, ShardDescriptor>>()
+
+/** Undefined: the map has no such shard. The first question to a map builds an index for all later ones. */
+export function descriptorOf(map: ShardMap, group: GroupId): ShardDescriptor | undefined {
+  let index = byGroup.get(map)
+  if (index === undefined) byGroup.set(map, (index = new Map(map.shards.map(shard => [shard.group, shard]))))
+  return index.get(group)
+}
+
 /** Where the shard is that owns `key`. */
 function indexAt({ shards }: ShardMap, key: Uint8Array): number {
   let low = 0

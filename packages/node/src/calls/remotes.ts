@@ -1,5 +1,5 @@
 import { META_GROUP, type GroupId, type NodeId } from '@kvorum/model'
-import { placedShard, wantedNodes } from '@kvorum/placement'
+import { descriptorOf, placedShard, wantedNodes } from '@kvorum/placement'
 import { metaOf } from '../state/membership.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { failCall, type Call } from './calls.js'
@@ -34,9 +34,7 @@ export function isReadElsewhere(state: NodeState, id: GroupId): boolean {
 
 /** One of several shards that should have a replica here. The split that makes it has not been applied here yet. */
 const isMissing = (state: NodeState, id: GroupId): boolean =>
-  !state.groups.has(id) &&
-  state.shards.shards.length > 1 &&
-  state.shards.shards.some(({ group }) => group === id)
+  !state.groups.has(id) && state.shards.shards.length > 1 && descriptorOf(state.shards, id) !== undefined
 
 /** Usually such a replica is there a moment later. On a node that is catching up it can take minutes, and no call waits for that. */
 export function isOverdue({ state, now }: Turn, id: GroupId, call: Call): boolean {
@@ -100,7 +98,7 @@ function remoteOf(state: NodeState, group: GroupId): Remote {
 function candidateOf(state: NodeState, group: GroupId, { leader, tried }: Remote): NodeId | null {
   const mayAsk = (node: NodeId): boolean => canForwardTo(state, node) && !tried.has(node)
   if (leader !== null && mayAsk(leader)) return leader
-  const descriptor = state.shards.shards.find(shard => shard.group === group)
+  const descriptor = descriptorOf(state.shards, group)
   const meta = metaOf(state)
   const named = (descriptor?.replicas ?? []).map(({ node }) => node)
   const wanted = meta === null || group === META_GROUP ? [] : wantedNodes(meta, group)

@@ -9,14 +9,15 @@ import {
 import { openCall } from '../calls/calls.js'
 import { noteSeen } from '../state/headers.js'
 import type { Turn } from '../state/state.js'
+import type { ShardHub } from './hub.js'
 import { mergingWants } from './merging.js'
 import { notePromise } from './news.js'
 
 /** Asks the leaders of shards to promise what the hubs wait for. Called once a turn. */
-export function askLeaders(turn: Turn): void {
+export function askLeaders(turn: Turn, hubs: readonly ShardHub[]): void {
   const { hub } = turn.state
   const wanted = new Map<GroupId, Revision>()
-  for (const { merging } of hub.merged.values()) {
+  for (const { merging } of hubs) {
     if (merging === null) continue
     for (const { group, revision } of mergingWants(merging))
       wanted.set(group, Math.max(revision, wanted.get(group) ?? 0))

@@ -1,7 +1,8 @@
 import { assert, type GroupId, type KeyRange, type Revision } from '@kvorum/model'
 import type { Machine, Reader } from '@kvorum/machine'
-import { shardOfGroup } from '../state/groupMachine.js'
-import type { Turn } from '../state/state.js'
+import { isUnchecked } from '../state/checking.js'
+import { shardOfGroup, type GroupMachine } from '../state/groupMachine.js'
+import type { NodeState, Turn } from '../state/state.js'
 import { takeReadView } from '../store/readView.js'
 import { toldBy, type ShardHub } from './hub.js'
 import type { RemoteReading } from './remoteHub.js'
@@ -34,6 +35,14 @@ export function shardsOf(turn: Turn, hub: HubOf): HubShards | null {
 function remoteShards({ shards }: RemoteReading, revision: Revision): HubShards {
   const compacted = shards.map(({ compactRevision }) => compactRevision)
   return { machines: [], revision, compactRevision: Math.max(...compacted) }
+}
+
+/** Null: this node cannot serve a watch of the shard from a replica of its own. */
+export function servedMachine(state: NodeState, id: GroupId): GroupMachine | null {
+  const group = state.groups.get(id)
+  if (group === undefined || group.isDropped || !state.hub.shards.has(id) || isUnchecked(group)) return null
+  const { machine } = group
+  return machine.shard === null || machine.installing ? null : machine
 }
 
 function machineAt({ state }: Turn, id: GroupId): Machine | null {

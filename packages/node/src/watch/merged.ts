@@ -9,6 +9,7 @@ import { advanceMerging, loseEvents, splitMerging, takeMerged, type Merging } fr
 import type { ShardNews } from './news.js'
 import { publishLost, publishParts, publishTo } from './publish.js'
 import { driveRemote, isRemote, outdatedRemotes } from './remoteHub.js'
+import { isResting } from './resting.js'
 import { placeStranded, strand } from './stranded.js'
 
 /**
@@ -42,7 +43,7 @@ export function splitMerged(
 ): void {
   const { hub, groups: here } = turn.state
   leaveDense(turn, here.get(split.group)!)
-  tellHubs(turn, new Map([[split.group, split.index - 1]]))
+  tellHubs(turn, hub.merged.values(), new Map([[split.group, split.index - 1]]))
   for (const [name, old] of [...hub.merged]) {
     if (old.merging === null || !old.groups.includes(split.group)) continue
     const groups = old.groups.flatMap(id => (id === split.group ? [id, split.right] : [id]))
@@ -58,22 +59,28 @@ export function splitMerged(
 /** Tells the hubs what is new, their watchers what may be told, and asks for more. Called once a turn. */
 export function driveMerged(turn: Turn): void {
   const { hub } = turn.state
+  const busy: ShardHub[] = []
   for (const [name, one] of hub.merged) {
+    if (isResting(turn.state, one)) continue
     if (isUnused(one)) hub.merged.delete(name)
     else if (!one.groups.every(id => turn.state.groups.has(id)) || isRemote(turn, one.groups))
       strand(turn, name, one)
+    else busy.push(one)
   }
   for (const [name, one] of outdatedRemotes(turn)) strand(turn, name, one)
+  // Stranded watchers may go to new hubs.
+  const hadStranded = hub.stranded.length > 0
   placeStranded(turn)
-  tellHubs(turn, new Map())
-  askLeaders(turn)
+  const hubs = hadStranded ? [...hub.merged.values()] : busy
+  tellHubs(turn, hubs, new Map())
+  askLeaders(turn, hubs)
   driveRemote(turn)
 }
 
-function tellHubs(turn: Turn, upTo: ReadonlyMap<GroupId, Index>): void {
-  const { hub } = turn.state
-  for (const one of hub.merged.values()) if (one.merging !== null) tellHub(turn, one, one.merging, upTo)
-  hub.news.clear()
+/** `hubs` must include all that have news: the news are dropped afterwards. */
+function tellHubs(turn: Turn, hubs: Iterable<ShardHub>, upTo: ReadonlyMap<GroupId, Index>): void {
+  for (const one of hubs) if (one.merging !== null) tellHub(turn, one, one.merging, upTo)
+  turn.state.hub.news.clear()
 }
 
 function tellHub(turn: Turn, hub: ShardHub, merging: Merging, upTo: ReadonlyMap<GroupId, Index>): void {
@@ -87,7 +94,7 @@ function tellHub(turn: Turn, hub: ShardHub, merging: Merging, upTo: ReadonlyMap<
       index: Math.max(index, stream.applied),
       events: news?.events ?? [],
       // One that was given behind a split, and comes before the split is applied here, is dropped with the old epoch.
-      promised: promised.map(one => ({ ...one, epoch: stream.epoch })),
+      promised: promised.map(one => ({ revision: one.revision, index: one.index, epoch: stream.epoch })),
     })
     loseEvents(merging, news?.lostUpTo ?? 0)
   }

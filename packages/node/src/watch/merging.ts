@@ -90,13 +90,21 @@ export function takeMerged(merging: Merging): Merged | null {
 /** What the leaders of shards have to be asked, so that everything here can come out. */
 export function mergingWants(merging: Merging): readonly { group: GroupId; revision: Revision }[] {
   const { watch, lostUpTo, wanted } = merging
-  return watchWants(watch, Math.max(lostUpTo, wanted)).filter(
-    want => !isPromised(watch, want.group, want.revision),
-  )
+  const wants = watchWants(watch, Math.max(lostUpTo, wanted))
+  if (wants.length === 0) return wants
+  // What is promised already only waits for this node's replica to catch up.
+  const promised = new Map<GroupId, Revision>()
+  for (const { group, stream } of watch.streams)
+    for (const { revision } of stream.held) promised.set(group, Math.max(revision, promised.get(group) ?? 0))
+  return wants.filter(({ group, revision }) => revision > (promised.get(group) ?? 0))
 }
 
-/** It is promised already, and only this node's replica has to catch up. */
-const isPromised = (watch: Merging['watch'], group: GroupId, revision: Revision): boolean =>
-  watch.streams.some(
-    ({ group: one, stream }) => one === group && stream.held.some(held => held.revision >= revision),
-  )
+/** No event is held, nothing can come out, and no leader has to be asked. */
+export function isCaughtUp({ watch, lostUpTo, wanted }: Merging): boolean {
+  let resolved = Infinity
+  for (const { stream, events } of watch.streams) {
+    if (events.length > 0) return false
+    resolved = Math.min(resolved, stream.resolved)
+  }
+  return resolved <= watch.emitted && resolved >= Math.max(lostUpTo, wanted)
+}

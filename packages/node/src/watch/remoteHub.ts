@@ -7,16 +7,16 @@ import {
   type WatchCreate,
 } from '@kvorum/model'
 import { isElsewhere } from '../calls/remotes.js'
-import { isUnchecked } from '../state/checking.js'
-import { shardOfGroup } from '../state/groupMachine.js'
 import type { Turn } from '../state/state.js'
 import { createShardHub, isUnused, type ShardHub } from './hub.js'
+import { servedMachine } from './hubState.js'
 import { nameOf } from './leaveDense.js'
 import { advanceMerging, createMerging, mergingWants, takeMerged, type Merging } from './merging.js'
 import { publishLost, publishTo } from './publish.js'
 import { createRecent } from './recent.js'
 import { readRemote } from './remoteHistory.js'
 import { follow, isOnMap, look, remoteShard, resolve, type RemoteShard } from './remoteShards.js'
+import { isResting } from './resting.js'
 
 /**
  * Hubs of shards that not all have a replica here. They are clients of the shards' leaders, also of those whose shards
@@ -42,18 +42,17 @@ export interface RemoteReading {
 
 /** Whether a watch of these shards has to be read from other nodes. */
 export function isRemote(turn: Turn, groups: readonly GroupId[]): boolean {
-  const missing = groups.filter(id => !isServable(turn, id))
-  return missing.length > 0 && missing.every(id => mayAskFor(turn, id))
+  let isAnyMissing = false
+  for (const id of groups) {
+    if (servedMachine(turn.state, id) !== null) continue
+    if (!mayAskFor(turn, id)) return false
+    isAnyMissing = true
+  }
+  return isAnyMissing
 }
 
 const mayAskFor = ({ state }: Turn, id: GroupId): boolean =>
   isElsewhere(state, id) && (state.groups.get(id)?.quarantined ?? null) === null
-
-function isServable({ state }: Turn, id: GroupId): boolean {
-  const group = state.groups.get(id)
-  if (group === undefined || group.isDropped || !state.hub.shards.has(id)) return false
-  return !isUnchecked(group) && shardOfGroup(group) !== null && !group.machine.installing
-}
 
 /** Null: the map does not have them all (any more). */
 export function remoteHub(turn: Turn, groups: readonly GroupId[]): ShardHub | null {
@@ -129,6 +128,8 @@ export function driveRemote(turn: Turn): void {
   const wants = new Map<RemoteShard, Revision>()
   for (const [name, hub] of remote.hubs) {
     if (isUnused(hub)) remote.hubs.delete(name)
+    else if (hub.remote !== null && isResting(turn.state, hub))
+      for (const shard of hub.remote.shards) shard.usedAt = turn.now
     else if (hub.merging !== null && hub.remote !== null) {
       advance(turn, hub, hub.merging)
       readNext(turn, hub, hub.merging)
@@ -159,7 +160,7 @@ function advance(turn: Turn, hub: ShardHub, merging: Merging): void {
       const { epoch, applied } = stream
       // No replica here has to catch up: whoever is asked for the history waits for the index.
       const index = Math.max(applied, promised.index)
-      return [[group, { index, events: [], promised: [{ ...promised, epoch }] }]]
+      return [[group, { index, events: [], promised: [{ epoch, ...promised }] }]]
     }),
   )
   if (advances.size > 0) advanceMerging(merging, advances, turn.state.options.limits.recentEventsBytesMax)

@@ -12,6 +12,7 @@ import {
   type Reply,
   type Revision,
 } from '@kvorum/model'
+import { descriptorOf } from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
 import { learnRoute } from '../calls/routing.js'
 import { noteSeen } from '../state/headers.js'
@@ -52,7 +53,7 @@ type Question = 'follow' | 'look' | 'resolve'
 /** Null: the map has no such shard. */
 export function remoteShard(turn: Turn, id: GroupId): RemoteShard | null {
   const { shards } = turn.state.hub.remote
-  const descriptor = turn.state.shards.shards.find(({ group }) => group === id)
+  const descriptor = descriptorOf(turn.state.shards, id)
   if (descriptor === undefined) return null
   const known = shards.get(id)
   if (known !== undefined && isSameRange(known.range, descriptor.range)) return known
@@ -73,8 +74,8 @@ export function remoteShard(turn: Turn, id: GroupId): RemoteShard | null {
 
 /** Whether the record is about the shard as the map has it now. */
 export function isOnMap({ shards }: NodeState, { group, range }: RemoteShard): boolean {
-  const descriptor = shards.shards.find(shard => shard.group === group)
-  return descriptor !== undefined && isSameRange(descriptor.range, range)
+  const descriptor = descriptorOf(shards, group)
+  return descriptor !== undefined && (descriptor.range === range || isSameRange(descriptor.range, range))
 }
 
 /** Waits at the shard for what comes behind all that is known. */

@@ -1,5 +1,5 @@
 import { rangeCovers, type GroupId, type KeyRange } from '@kvorum/model'
-import { routeRanges, type ShardMap } from '@kvorum/placement'
+import { descriptorOf, routeRanges, type ShardMap } from '@kvorum/placement'
 import { isUnchecked } from '../state/checking.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import type { Group, Turn } from '../state/state.js'
@@ -64,8 +64,8 @@ export function hasNoState(turn: Turn, range: KeyRange): boolean {
   )
 }
 
-function hasItsKeys(group: Group, { shards }: ShardMap): boolean {
+function hasItsKeys(group: Group, map: ShardMap): boolean {
   const shard = shardOfGroup(group)
-  const descriptor = shards.find(each => each.group === group.id)
+  const descriptor = descriptorOf(map, group.id)
   return shard === null || descriptor === undefined || rangeCovers(shard.range, descriptor.range)
 }
