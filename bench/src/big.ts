@@ -3,6 +3,7 @@ import { longHistory } from './big/history.js'
 import { manyKeys } from './big/keys.js'
 import { manyLeases } from './big/leases.js'
 import { longLogs } from './big/logs.js'
+import { quietWatchers } from './big/quietWatchers.js'
 import { manyWatchers } from './big/watchers.js'
 import { Clusters } from './clusters.js'
 import { machineLine } from './machine.js'
@@ -10,10 +11,11 @@ import { positive } from './options.js'
 
 /** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers, leases, history or logs
+  --only NAME        keys, watchers, prefixes, leases, history or logs
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
+  --prefixes N       with a watcher each, compared with a tenth of them (10000)
   --leases N         that end within a second, compared with a tenth of them (100000)
   --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)
   --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)`
@@ -23,6 +25,7 @@ const { values } = parseArgs({
     only: { type: 'string' },
     keys: { type: 'string', default: '10000000' },
     watchers: { type: 'string', default: '10000' },
+    prefixes: { type: 'string', default: '10000' },
     leases: { type: 'string', default: '100000' },
     history: { type: 'string', default: '500000' },
     logs: { type: 'string', default: '600000' },
@@ -32,13 +35,14 @@ const { values } = parseArgs({
 })
 const TRIALS = {
   watchers: manyWatchers,
+  prefixes: quietWatchers,
   leases: manyLeases,
   history: longHistory,
   logs: longLogs,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
 }
 
-const names = (['watchers', 'leases', 'history', 'logs', 'keys'] as const).filter(
+const names = (['watchers', 'prefixes', 'leases', 'history', 'logs', 'keys'] as const).filter(
   name => name === (values.only ?? name),
 )
 if (values.help || names.length === 0) {

@@ -250,6 +250,10 @@ export const LIMITS = {
   watchQueueBytesMax: 16 * MiB,
   /** ...and watchers on one stream. */
   watchersPerStreamMax: 10_000,
+  /** Watchers of the same shards that catch up each by itself. If there are more, they share what is read... */
+  loneCatchUpsMax: 8,
+  /** ...and once a page has given this many responses, the remaining watchers wait, so that the turn ends. */
+  catchUpResponsesMax: 5_000,
   /** Long polls and event streams of /kv at one node, and the text that waits for all their clients: each may be slow. */
   httpListenersMax: 10_000,
   httpEventBytesMax: 128 * MiB,

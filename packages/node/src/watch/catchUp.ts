@@ -1,20 +1,18 @@
-import type { Revision, RevisionEvents } from '@kvorum/model'
-import { readHistory } from '@kvorum/machine'
+import { rangeContains, type Revision, type RevisionEvents } from '@kvorum/model'
 import type { Turn } from '../state/state.js'
-import { runTask } from '../store/tasks.js'
+import { readPage } from './historyPages.js'
 import { addSynced, removeWatcher, type Watcher } from './hub.js'
-import { shardsOf, takeHubView, type HubShards } from './hubState.js'
+import type { HubShards } from './hubState.js'
 import { hasRoom, headerAt, respond, sendEvents } from './publish.js'
 import { recentFrom } from './recent.js'
-import { readRemote } from './remoteHistory.js'
-import type { RemoteReading } from './remoteHub.js'
 
-/** Revisions in one message of catching up, as in etcd. */
-const HISTORY_REVISIONS = 1000
+/** Whether a watcher that is behind can be sent events now. */
+export const canBeFed = (turn: Turn, watcher: Watcher): boolean =>
+  !watcher.reading && !watcher.canceled && hasRoom(turn, watcher.stream)
 
 /** Sends a watcher what it has not seen, as far as its stream has room. */
 export function catchUp(turn: Turn, shards: HubShards, watcher: Watcher): void {
-  if (watcher.reading || watcher.canceled || !hasRoom(turn, watcher.stream)) return
+  if (!canBeFed(turn, watcher)) return
   if (watcher.next > shards.revision) {
     addSynced(watcher)
     return
@@ -33,7 +31,7 @@ export function catchUp(turn: Turn, shards: HubShards, watcher: Watcher): void {
 }
 
 /** Sends whole revisions until they are all sent or the stream is full. */
-function feed(
+export function feed(
   turn: Turn,
   shards: HubShards,
   watcher: Watcher,
@@ -46,7 +44,7 @@ function feed(
       watcher.next = revision
       return
     }
-    const wanted = events.filter(({ kv }) => inRange(watcher, kv.key))
+    const wanted = events.filter(({ kv }) => rangeContains(watcher.range, kv.key))
     // What was replaced at the compact revision is gone, also where it is still remembered.
     const mine = revision > shards.compactRevision ? wanted : wanted.map(event => ({ ...event, prev: null }))
     if (mine.length > 0) sendEvents(turn, watcher, Math.max(revision, shards.revision), mine)
@@ -54,62 +52,24 @@ function feed(
   watcher.next = next
 }
 
-function inRange(watcher: Watcher, key: Uint8Array): boolean {
-  const { start, end } = watcher.range
-  return Buffer.compare(start, key) <= 0 && (end === null || Buffer.compare(key, end) < 0)
-}
-
 function readBehind(turn: Turn, shards: HubShards, watcher: Watcher): void {
-  const { remote } = watcher.shard
-  if (remote !== null) {
-    readElsewhere(turn, remote, shards, watcher)
-    return
-  }
-  const { reader, view } = takeHubView(turn, shards, watcher.range)
-  const { pageBytesMax } = turn.state.options.limits
-  const bounds = { revisionsMax: HISTORY_REVISIONS, bytesMax: pageBytesMax }
+  const { shard: hub, range, next: from, prevKv: prev, revisionBytesMax } = watcher
   watcher.reading = true
-  runTask(turn, {
-    group: watcher.shard.groups[0]!,
-    groups: watcher.shard.groups,
-    view,
-    step: readHistory(reader, watcher.next, shards.revision, bounds, {
-      range: watcher.range,
-      prev: watcher.prevKv,
-      revisionBytesMax: watcher.revisionBytesMax,
-    }),
-    done: (later, page) => {
-      watcher.reading = false
-      if (watcher.canceled) return
-      const now = shardsOf(later, watcher.shard)
-      if (now === null) return
-      // Compacted meanwhile: the next look cancels it.
+  readPage(turn, hub, shards, {
+    range,
+    from,
+    prev,
+    revisionBytesMax,
+    isOver: () => watcher.canceled,
+    done: (later, page, now) => {
+      watcher.reading = watcher.readsAlone = false
+      // If it has moved to another hub meanwhile, it reads again there.
+      if (watcher.canceled || watcher.shard !== hub) return
       if (page.ok) feed(later, now, watcher, page.value.events, page.value.next)
       else if (page.error.code === 'responseTooLarge') cancelTooLarge(later, watcher)
-      later.out.again = true
+      else if (page.error.code === 'compacted')
+        cancelCompacted(later, watcher, page.error.compactRevision ?? 0)
     },
-    failed: () => {
-      watcher.reading = false
-    },
-    holdsLayers: false,
-  })
-}
-
-/** Of shards whose leaders are asked. */
-function readElsewhere(turn: Turn, remote: RemoteReading, shards: HubShards, watcher: Watcher): void {
-  const { range, prevKv: prev, next: from } = watcher
-  watcher.reading = true
-  readRemote(turn, remote.shards, { range, from, to: shards.revision, prev }, (later, page) => {
-    watcher.reading = false
-    if (watcher.canceled) return
-    if (page.ok) {
-      feed(later, shardsOf(later, watcher.shard) ?? shards, watcher, page.value.events, page.value.next)
-    } else if (page.error.code === 'compacted') {
-      cancelCompacted(later, watcher, page.error.compactRevision ?? 0)
-    } else if (page.error.code === 'responseTooLarge') {
-      cancelTooLarge(later, watcher)
-    }
-    later.state.hub.remote.hasNews = true
   })
 }
 

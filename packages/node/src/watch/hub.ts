@@ -12,9 +12,11 @@ import {
 import type { Turn } from '../state/state.js'
 import type { Merging } from './merging.js'
 import type { ShardNews } from './news.js'
+import { RangeIndex } from './rangeIndex.js'
 import { createRecent, type RecentEvents } from './recent.js'
 import type { RemoteReading } from './remoteHub.js'
 import type { RemoteWatches } from './remoteShards.js'
+import type { Sweep } from './sharedCatchUp.js'
 
 /**
  * Watchers of this node. A watcher is `synced` when everything up to its hub's revision has been sent to it:
@@ -32,6 +34,8 @@ import type { RemoteWatches } from './remoteShards.js'
  */
 export interface Hub {
   readonly streams: Map<StreamId, Stream>
+  /** The streams that wait for an answer. A turn looks at no others. */
+  readonly unanswered: Set<Stream>
   /** Of every shard whose state is loaded here; watchers are in it in dense mode. */
   readonly shards: Map<GroupId, ShardHub>
   /** Of shards whose revisions the oracle gives, by the numbers of their groups. */
@@ -90,8 +94,10 @@ export interface ShardHub {
   /** Synced watchers of single keys, by key. */
   readonly points: Map<string, Set<Watcher>>
   /** Synced watchers of ranges. */
-  readonly ranges: Set<Watcher>
+  readonly ranges: RangeIndex<Watcher>
   readonly behind: Set<Watcher>
+  /** Pages of history that are being read for many of them, and where each begins. */
+  readonly sweeps: Map<Sweep, Revision>
   /** When something happened that somebody watched. */
   watchedAt: Millis
 }
@@ -112,6 +118,8 @@ export interface Watcher {
   next: Revision
   /** A page of history is being read for it. */
   reading: boolean
+  /** A shared page was refused, so its next page is read for it alone. */
+  readsAlone: boolean
   canceled: boolean
   /** The highest revision that a header has told it: at another hub, which is not as far, they do not go back. */
   header: Revision
@@ -120,6 +128,7 @@ export interface Watcher {
 
 export const createHub = (): Hub => ({
   streams: new Map(),
+  unanswered: new Set(),
   shards: new Map(),
   merged: new Map(),
   news: new Map(),
@@ -139,8 +148,9 @@ export const createShardHub = (
   remote,
   recent: createRecent(revision),
   points: new Map(),
-  ranges: new Set(),
+  ranges: new RangeIndex(),
   behind: new Set(),
+  sweeps: new Map(),
   watchedAt: -Infinity,
 })
 

@@ -13,6 +13,7 @@ import { headerAt, respond } from './publish.js'
  */
 export function askProgress(turn: Turn, stream: Stream): void {
   stream.progressAsked = true
+  turn.state.hub.unanswered.add(stream)
   stream.progressAt = null
   if (!inOracleMode(turn.state)) return
   askCurrent(turn, (_, revision) => {
@@ -67,7 +68,8 @@ export function notifyProgress(turn: Turn): void {
         continue
       const { shard } = watcher
       if (shard.merging === null) tellProgress(turn, watcher)
-      else merged.set(shard, [...(merged.get(shard) ?? []), watcher])
+      else if (merged.has(shard)) merged.get(shard)!.push(watcher)
+      else merged.set(shard, [watcher])
     }
   }
   for (const [shard, watchers] of merged)

@@ -1,5 +1,4 @@
 import {
-  rangeContains,
   toKeyString,
   watchResponseBytes,
   type GroupId,
@@ -101,11 +100,10 @@ function wantedOf(hub: ShardHub, events: readonly WatchEvent[]): Map<Watcher, Wa
   const wanted = new Map<Watcher, WatchEvent[]>()
   if (hub.points.size === 0 && hub.ranges.size === 0) return wanted
   for (const event of events) {
-    const watchers = hub.points.get(toKeyString(event.kv.key))
+    const key = toKeyString(event.kv.key)
+    const watchers = hub.points.get(key)
     if (watchers !== undefined) for (const watcher of watchers) collect(wanted, watcher, event)
-    for (const watcher of hub.ranges) {
-      if (rangeContains(watcher.range, event.kv.key)) collect(wanted, watcher, event)
-    }
+    for (const watcher of hub.ranges.containing(key)) collect(wanted, watcher, event)
   }
   return wanted
 }

@@ -30,6 +30,7 @@ import { headerAt, respond } from './publish.js'
 import { createRecent } from './recent.js'
 import { areHeard, heardOf, isRemote, passesFences } from './remoteHub.js'
 import { groupsFor, hasNoState, hubFor } from './scope.js'
+import { catchUpTogether } from './sharedCatchUp.js'
 
 /** In texts that etcd's clients know. */
 const REFUSALS = {
@@ -61,6 +62,7 @@ export function closeStream(turn: Turn, id: StreamId): void {
   if (stream === undefined) return
   for (const watcher of [...stream.watchers.values()]) removeWatcher(watcher)
   turn.state.hub.streams.delete(id)
+  turn.state.hub.unanswered.delete(stream)
 }
 
 export function consumed(turn: Turn, id: StreamId, bytes: number): void {
@@ -76,6 +78,7 @@ export function receiveWatch(turn: Turn, id: StreamId, request: WatchRequest): v
       if (mustWait(turn, stream, request.create)) {
         const { looks } = turn.state.hub.remote
         stream.waiting.push({ create: request.create, canceled: null, looks })
+        turn.state.hub.unanswered.add(stream)
       } else createWatcher(turn, stream, request.create)
       return
     case 'cancel':
@@ -149,6 +152,7 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
     next: create.startRevision === 0 ? now + 1 : create.startRevision,
     header: 0,
     reading: false,
+    readsAlone: false,
     canceled: false,
     lastSentAt: turn.now,
   }
@@ -202,22 +206,27 @@ function cancelWatcher(turn: Turn, stream: Stream, watchId: number, reason: stri
 
 /** Feeds those who are behind, and answers who asked how far they are. Called once a turn. */
 export function driveWatchers(turn: Turn): void {
-  const { streams, shards, merged, stranded, remote } = turn.state.hub
-  for (const stream of streams.values()) if (stream.waiting.length > 0) createWaiting(turn, stream)
+  const { streams, unanswered, shards, merged, stranded, remote } = turn.state.hub
+  const asking = unanswered.size === 0 ? [] : [...unanswered].sort((a, b) => a.id - b.id)
+  for (const stream of asking) if (stream.waiting.length > 0) createWaiting(turn, stream)
   if (merged.size > 0 || stranded.length > 0 || remote.shards.size > 0) driveMerged(turn)
   if (streams.size > 0) for (const hub of shards.values()) feedBehind(turn, hub)
   for (const hub of merged.values()) feedBehind(turn, hub)
   for (const hub of remote.hubs.values()) feedBehind(turn, hub)
-  // What is to be watched and waits may begin far behind.
-  for (const stream of streams.values())
-    if (stream.progressAsked && stream.waiting.length === 0) answerProgress(turn, stream)
+  for (const stream of asking) {
+    // What is to be watched and waits may begin far behind.
+    if (stream.waiting.length > 0) continue
+    if (stream.progressAsked) answerProgress(turn, stream)
+    if (!stream.progressAsked) unanswered.delete(stream)
+  }
 }
 
 function feedBehind(turn: Turn, hub: ShardHub): void {
   if (hub.behind.size === 0) return
   const shards = shardsOf(turn, hub)
   if (shards === null) return
-  for (const watcher of [...hub.behind]) catchUp(turn, shards, watcher)
+  if (hub.behind.size > LIMITS.loneCatchUpsMax || hub.sweeps.size > 0) catchUpTogether(turn, hub, shards)
+  else for (const watcher of [...hub.behind]) catchUp(turn, shards, watcher)
 }
 
 /** The shard's state is about to be replaced: nobody is up to date any more. */

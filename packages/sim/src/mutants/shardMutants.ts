@@ -360,5 +360,15 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     draw: 13,
     seeds: [5251],
   },
+  {
+    id: 'M91',
+    title: 'a watcher is fed from a shared page of history that begins after its next revision',
+    file: 'node/dist/watch/sharedCatchUp.js',
+    text: 'next >= from',
+    replacement: 'true',
+    profile: 'crowds',
+    draw: 13,
+    seeds: [1],
+  },
   ...MERGE_MUTANTS,
 ]

@@ -6,6 +6,7 @@ import {
   withBrokenClocks,
   withBrokenDisks,
   withCatchUps,
+  withCrowds,
   withExpiries,
   withHandovers,
   withLongTurns,
@@ -76,6 +77,7 @@ export type ProfileName =
   | 'handovers'
   | 'shardUsers'
   | 'shardQuota'
+  | 'crowds'
   | 'fewReplicas'
   | 'stalls'
   | 'overload'
@@ -353,6 +355,8 @@ export function applyProfile(
       return sharded(withUsers)
     case 'shardQuota':
       return sharded(withQuota)
+    case 'crowds':
+      return sharded(withCrowds, ['swarm', 'powerLoss', 'shards', 'moves', 'merges', 'fewReplicas'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'pairMerges':
@@ -547,4 +551,5 @@ export const PROFILES: readonly ProfileName[] = [
   'fewReplicas',
   'shardUsers',
   'shardQuota',
+  'crowds',
 ]

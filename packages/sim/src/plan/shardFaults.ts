@@ -312,3 +312,15 @@ export const withQuota: ShardFaults = (base, random) => {
     quota: { bytes: random.pick([8_000, 20_000]), autoDisarm: random.chance(0.3), raiseEvery: 2 * SECOND },
   }
 }
+
+/** So many watchers that those of a failed member catch up together at the others. */
+export const withCrowds: ShardFaults = (swarm, random) => ({
+  ...swarm,
+  workload: {
+    ...swarm.workload,
+    kinds: [...new Set([...swarm.workload.kinds, 'watches' as const])],
+    watchers: random.int(60, 200),
+    rate: Math.min(5, swarm.workload.rate),
+    safetyTime: Math.min(20 * SECOND, swarm.workload.safetyTime),
+  },
+})
