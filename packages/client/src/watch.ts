@@ -57,6 +57,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   readonly #channel: Channel
   readonly #create: Init<pb.WatchCreateRequest>
   readonly #queue: BoundedQueue<WatchBatch>
+  readonly #tellsProgress: boolean
   readonly #stop = new AbortController()
   readonly #done: Promise<void>
   #stream: WatchStream | null = null
@@ -74,10 +75,12 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     this.#channel = channel
     this.#next = options.from === undefined ? 0 : wholeNumber('from', options.from, 0)
     this.#queue = new BoundedQueue(wholeNumber('queueMax', options.queueMax ?? QUEUE_DEFAULT, 1))
+    this.#tellsProgress = options.progress === true
     this.#create = {
       ...requestKeys(keys),
       prev_kv: options.prevKv ?? false,
-      progress_notify: options.progress ?? false,
+      // Otherwise a watch of quiet keys would resume from its last event, which may have been compacted long ago.
+      progress_notify: true,
       filters: options.only === undefined ? [] : [oneOf('only', FILTER, options.only)],
     }
     this.started = new Promise((resolve, reject) => {
@@ -195,7 +198,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       const revision = revisionOf(response)
       if (revision < this.#next) return
       this.#next = revision + 1
-      if (this.#create.progress_notify === true) await this.#queue.push({ revision, events: [] })
+      if (this.#tellsProgress) await this.#queue.push({ revision, events: [] })
       return
     }
     for (const batch of batchesOf(response.events)) {

@@ -183,6 +183,23 @@ t.test('progress, only where asked for', async t => {
   t.match(await watcher.batches().next(), { value: { revision: 20, events: [] } })
 })
 
+t.test('a watch of a quiet key resumes after a compaction of revisions that it has not missed', async t => {
+  const server = await FakeServer.start(t)
+  server.duplex(WATCH, stream => {
+    stream.on('data', ({ create_request: create }: pb.WatchRequest) => {
+      const start = create?.start_revision ?? 0
+      stream.write({ header: headerAt(start === 0 ? 10 : 51), created: true })
+      if (start === 0) {
+        if (create?.progress_notify === true) stream.write({ header: headerAt(50) })
+        stream.end()
+      } else if (start < 40) stream.write({ header: headerAt(51), canceled: true, compact_revision: 40 })
+      else stream.write({ header: headerAt(51), events: [put('k', 51)] })
+    })
+  })
+  const db = await clientOf(t, [server], { clock: new HastyClock() })
+  t.match(await db.watch('k').batches().next(), { value: { revision: 51, events: [{ kind: 'put' }] } })
+})
+
 t.test('what a server cancels, ends with a typed error', async t => {
   const server = await FakeServer.start(t)
   const db = await clientOf(t, [server], { clock: new HastyClock() })
