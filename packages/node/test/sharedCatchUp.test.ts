@@ -71,7 +71,8 @@ t.test('newcomers at both ends of the history do not hold up a watcher in the mi
   const wanted = fill(node, 35)
   for (const id of IDS) watch(node, id, own(id))
   for (let id = 1_000; id < 1_400 && seen(node, 1).length < 35; id++) {
-    watch(node, id, { ...own(id), startRevision: id % 2 === 0 ? 1 : 3_500 })
+    watch(node, id, own(id))
+    watch(node, id + 1_000, { ...own(id), startRevision: 3_500 })
     node.cluster.run(1)
   }
   t.same(seen(node, 1), wanted[0])
