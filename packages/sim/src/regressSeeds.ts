@@ -466,4 +466,16 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'a removed member was told to stop while a split that needed its vote was being replayed',
   },
+  {
+    seed: 7005,
+    profile: 'shardUsers',
+    draw: 13,
+    found: 'a compaction reached only the left half of the first split, so a merge of the halves never ended',
+  },
+  {
+    seed: 7017,
+    profile: 'shardQuota',
+    draw: 13,
+    found: 'a new leader compacted only the left half of the first split, and the quota was never freed',
+  },
 ]

@@ -30,6 +30,7 @@ import { readAtOnce } from '../reads/readAtOnce.js'
 import { answersRecently } from '../reads/recentRevision.js'
 import { hasReadNewer, queueRead, readAt } from '../reads/reads.js'
 import { compactShards } from '../revisions/compactShards.js'
+import { staysOnlyShard } from '../revisions/denseSwitch.js'
 import { queueResolve } from '../revisions/leaderRevisions.js'
 import { queueForOracle } from '../revisions/oracle.js'
 import { noteDemand } from '../shards/demand.js'
@@ -405,7 +406,7 @@ function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
     return
   }
   const { request } = call
-  if (request.kind === 'compact' && request.resolved !== true && group.revisions !== null) {
+  if (request.kind === 'compact' && request.resolved !== true && !staysOnlyShard(turn.state, group)) {
     // Whoever asks believes that this shard is the only one.
     if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
     else awaitLeader(turn, group, call)

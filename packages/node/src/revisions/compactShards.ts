@@ -14,7 +14,7 @@ import { askPart } from '../calls/gather.js'
 import { learnRoute } from '../calls/routing.js'
 import { noteOracleTerm } from '../state/headers.js'
 import { leads, metaOf } from '../state/membership.js'
-import type { Group, Turn } from '../state/state.js'
+import type { Group, NodeState, Turn } from '../state/state.js'
 import { after } from '../transactions/coordinate.js'
 
 /**
@@ -126,10 +126,23 @@ function compactShard(
   })
 }
 
+/**
+ * A merge needs both shards compacted alike, and holds up all other compactions. A leader of an older release may have compacted
+ * only the left half of the first split, so the right shard follows the left one.
+ */
+function wantedCompaction(state: NodeState, { id }: Group): Revision {
+  const meta = metaOf(state)
+  if (meta === null) return 0
+  const { merge, compacted } = meta
+  if (merge?.right !== id) return compacted
+  const left = state.groups.get(merge.left)?.machine.shard ?? null
+  return left === null || left.epoch >= merge.epoch ? compacted : Math.max(compacted, left.compactRevision)
+}
+
 /** Part of the duties. */
 export function driveShardCompaction(turn: Turn, group: Group): void {
   const { shard } = group.machine
-  const compacted = metaOf(turn.state)?.compacted ?? 0
+  const compacted = wantedCompaction(turn.state, group)
   if (shard === null || group.revisions === null || !leads(group) || compacted <= shard.compactRevision)
     return
   if (shard.guard.corrupt || group.own.compact?.done === false) return

@@ -3,7 +3,7 @@ import { encodeMetaCommand } from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
 import { leads, metaOf } from '../state/membership.js'
-import { note, type Group, type Turn } from '../state/state.js'
+import { note, type Group, type NodeState, type Turn } from '../state/state.js'
 
 /**
  * The end of dense revisions, before the only shard is split. The shard's leader does both steps, and whoever leads
@@ -23,6 +23,16 @@ export function driveSwitch(turn: Turn, group: Group): void {
   } else if (meta.operations.some(operation => operation.group === group.id)) {
     group.own.endDense = proposeOwn(turn, group, group.own.endDense, { kind: 'endDense' })
   }
+}
+
+/**
+ * Whether the shard that this node leads will still be the only one when an entry that is proposed now is applied. A split may
+ * be in the log already: from this leader, or from an earlier one whose entries are not all applied yet.
+ */
+export function staysOnlyShard(state: NodeState, group: Group): boolean {
+  const { revisions, machine, ledTerm } = group
+  if (revisions !== null || machine.appliedTerm !== ledTerm) return false
+  return (metaOf(state)?.operations.length ?? 0) === 0
 }
 
 function openTheOracle(turn: Turn, group: Group, denseUpTo: Revision): void {

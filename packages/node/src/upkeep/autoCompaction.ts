@@ -1,6 +1,7 @@
 import { LIMITS, META_GROUP, TRUSTED, type Millis, type Revision } from '@kvorum/model'
 import { openCall } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
+import { staysOnlyShard } from '../revisions/denseSwitch.js'
 import { isUnchecked } from '../state/checking.js'
 import type { AutoCompaction } from '../state/maintenance.js'
 import { inOracleMode, leads, metaOf } from '../state/membership.js'
@@ -82,7 +83,7 @@ export function driveAutoCompaction(turn: Turn): void {
   }
   // Somebody else may have compacted further; and a corrupt cluster keeps what it has.
   if (target <= shard.compactRevision || shard.guard.corrupt || !leads(group)) return
-  if (group.own.compact?.done === false) return
+  if (group.own.compact?.done === false || !staysOnlyShard(state, group)) return
   group.own.compact = proposeOwn(turn, group, group.own.compact, { kind: 'compact', revision: target })
   note(turn, 'info', 'Compacting old revisions (--auto-compaction-retention)', { revision: target })
 }
