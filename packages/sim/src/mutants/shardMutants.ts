@@ -368,7 +368,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'crowds',
     draw: 13,
-    seeds: [1],
+    seeds: [3],
+    breaks: 'I27',
   },
   ...MERGE_MUTANTS,
 ]
