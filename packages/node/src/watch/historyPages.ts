@@ -1,5 +1,5 @@
-import { refuse, type KeyRange, type Result, type Revision, type RevisionEvents } from '@kvorum/model'
-import { readHistory } from '@kvorum/machine'
+import { refuse, type KeyRange, type Result, type Revision } from '@kvorum/model'
+import { readHistory, type MergedHistory } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
 import { runTask } from '../store/tasks.js'
 import type { ShardHub } from './hub.js'
@@ -9,22 +9,16 @@ import { readRemote } from './remoteHistory.js'
 /** Revisions in one page of history, as in etcd. */
 export const PAGE_REVISIONS = 1000
 
-/** All events of a range up to the revision before `next`. */
-export interface HistoryPage {
-  readonly events: readonly RevisionEvents[]
-  readonly next: Revision
-}
-
 export interface PageRequest {
   readonly range: KeyRange
   readonly from: Revision
   readonly prev: boolean
-  /** See WatchCreate. */
+  /** See WatchCreate. Like `isOver`, it applies only to reads of this node's store. */
   readonly revisionBytesMax: number
   /** Whether nobody wants the page any more. */
   readonly isOver: () => boolean
   /** Called exactly once, with the shards as they are by then. */
-  readonly done: (turn: Turn, page: Result<HistoryPage>, shards: HubShards) => void
+  readonly done: (turn: Turn, page: Result<MergedHistory>, shards: HubShards) => void
 }
 
 /** Reads a page of a hub's history: from this node's store, or from the leaders of shards that are elsewhere. */

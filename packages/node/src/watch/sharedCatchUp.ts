@@ -1,8 +1,9 @@
 import { compareBytes, compareEnds, LIMITS, type KeyRange, type KvError, type Revision } from '@kvorum/model'
+import type { MergedHistory } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
 import { catchUp, feed, canBeFed } from './catchUp.js'
 import { EventIndex } from './eventIndex.js'
-import { PAGE_REVISIONS, readPage, type HistoryPage } from './historyPages.js'
+import { PAGE_REVISIONS, readPage } from './historyPages.js'
 import { addSynced, type ShardHub, type Watcher } from './hub.js'
 import type { HubShards } from './hubState.js'
 import { recentFrom } from './recent.js'
@@ -92,7 +93,7 @@ function spanOf(watchers: readonly Watcher[]): KeyRange {
 }
 
 /** The page must begin no later than any of the watchers. */
-function feedAll(turn: Turn, shards: HubShards, watchers: readonly Watcher[], page: HistoryPage): void {
+function feedAll(turn: Turn, shards: HubShards, watchers: readonly Watcher[], page: MergedHistory): void {
   const index = new EventIndex(page.events)
   const most = turn.out.watch.length + LIMITS.catchUpResponsesMax
   for (const watcher of watchers) {
