@@ -478,4 +478,11 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'a new leader compacted only the left half of the first split, and the quota was never freed',
   },
+  {
+    seed: 7036,
+    profile: 'links',
+    draw: 13,
+    found:
+      'a compaction overtook the watch of a member behind a cut link, and the check took that for silence',
+  },
 ]

@@ -165,9 +165,15 @@ class WatchProbe {
     this.#node = node
     this.#stream = node.openStream({ receive: response => this.#receive(response), lost: () => this.stop() })
     if (this.#stream === null) return
+    this.#watchFrom(this.#stream, 0)
+    this.#look()
+  }
+
+  #watchFrom(stream: number, startRevision: Revision): void {
+    const { areas } = this.#cluster
     const create = {
-      range: prefixRange(utf8(cluster.areas.length > 1 ? 'g' : keyPrefix(cluster.areas[0]!))),
-      startRevision: 0,
+      range: prefixRange(utf8(areas.length > 1 ? 'g' : keyPrefix(areas[0]!))),
+      startRevision,
       progressNotify: false,
       noPut: false,
       noDelete: false,
@@ -175,8 +181,7 @@ class WatchProbe {
       watchId: 0,
       fragment: false,
     }
-    node.sendWatch(this.#stream, { kind: 'create', create })
-    this.#look()
+    this.#node.sendWatch(stream, { kind: 'create', create })
   }
 
   owes(revision: Revision): void {
@@ -194,12 +199,18 @@ class WatchProbe {
     if (stream === null) return
     this.#node.consumed(stream, watchResponseBytes(response))
     if (response.kind === 'created') this.#created = true
-    // A compaction may overtake a watch that is reading the history after a change of its shards. The client is told so.
-    const isOvertaken = response.kind === 'canceled' && response.compactRevision > this.#seen
-    if (isOvertaken && this.#cluster.plan.swarm.workload.faultless === true) this.stop()
+    // A compaction may overtake a watch that has to read the history. The client is told so, and watches again from there.
+    if (response.kind === 'canceled' && response.compactRevision > this.#seen) {
+      this.#hasSeen(response.compactRevision - 1)
+      this.#watchFrom(stream, response.compactRevision)
+    }
     if (response.kind !== 'events') return
     this.#cluster.coverage.mark('service watch')
-    this.#seen = Math.max(this.#seen, ...response.events.map(({ kv }) => kv.mod))
+    this.#hasSeen(Math.max(...response.events.map(({ kv }) => kv.mod)))
+  }
+
+  #hasSeen(upTo: Revision): void {
+    this.#seen = Math.max(this.#seen, upTo)
     this.#owed = this.#owed.filter(({ revision }) => revision > this.#seen)
   }
 
