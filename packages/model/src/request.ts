@@ -30,6 +30,8 @@ export type RequestBody =
        * nodes: they take it for a read without it.
        */
       readonly maxAgeMs?: number
+      /** A liveness check: only its success matters, and that must not depend on other members. Not sent to other nodes. */
+      readonly isProbe?: boolean
       /**
        * Only the first pairs of a range in key order: about so many bytes, but one pair at least. `more` says
        * that the range goes on, `count` counts the answer. Transactions have no pages.

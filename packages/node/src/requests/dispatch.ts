@@ -26,6 +26,7 @@ import { hashForCall } from '../reads/hashing.js'
 import { answersAged } from '../reads/agedReads.js'
 import { readLocally } from '../reads/localReads.js'
 import { readCurrent } from '../reads/currentReads.js'
+import { probesStore, probeStore } from '../reads/probe.js'
 import { readAtOnce } from '../reads/readAtOnce.js'
 import { answersRecently } from '../reads/recentRevision.js'
 import { hasReadNewer, queueRead, readAt } from '../reads/reads.js'
@@ -69,6 +70,7 @@ export function receiveRequest(turn: Turn, id: number, request: ClientRequest, d
   const known = readAtOnce(turn.state, request)
   if (known !== null) finishCall(turn, call, known)
   else if (turn.state.draining) failCall(turn, call, 'stopped')
+  else if (probesStore(turn.state, request)) probeStore(turn, call)
   else routeCall(turn, call)
 }
 

@@ -25,7 +25,7 @@ function probe(edge: Edge, serializable: boolean): Promise<string | null> {
 async function readOnce(edge: Edge, serializable: boolean): Promise<string | null> {
   const begun = performance.now()
   const result: Result<unknown> = await edge.node.request(
-    { kind: 'read', op: PROBE, serializable, authority: TRUSTED },
+    { kind: 'read', op: PROBE, serializable, isProbe: serializable, authority: TRUSTED },
     { timeoutMs: edge.limits.requestTimeoutMs },
   )
   const problem = result.ok ? null : errorFor(result.error).message
