@@ -11,6 +11,7 @@ import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
 import t from 'tap'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { ALL, put } from './requests.js'
+import { revisionOf } from './threeShards.js'
 import { isCreated, seen, told, watch } from './watching.js'
 
 /** Watches over several shards whose revisions the oracle gives. */
@@ -292,6 +293,28 @@ t.test('a transaction over shards comes whole, in one answer, in the order of it
   watch(again, 1, { startRevision: 1 })
   cluster.until(() => seen(again, 1).length >= seen(node, 1).length)
   t.strictSame(seen(again, 1), seen(node, 1), 'from the history, the same')
+})
+
+t.test('a watcher that is up to date gets a transaction over shards without reading the history', async t => {
+  const cluster = sharded()
+  const node = cluster.nodes[0]!
+  const other = cluster.nodes[1]!
+  watch(node, 1)
+  cluster.until(() => isCreated(node, 1))
+  const written = writeAll(cluster, 1)
+  cluster.until(() => seen(node, 1).length === written.length)
+  // A read of the history would not be back before the compaction.
+  node.storeDelay = 5_000
+  const keys = ['z', 'a', 'm', 'c']
+  for (const value of ['first', 'second']) {
+    const revision = revisionOf(cluster.ask(other, several(keys, value)))
+    written.push(...keys.map(key => `${revision} ${key}=${value}`))
+    t.ok(cluster.ask(other, { kind: 'compact', revision, physical: false }).ok)
+  }
+  cluster.run(500)
+  t.strictSame(seen(node, 1), written)
+  cluster.run(20_000)
+  t.notOk(told(node, 1).some(({ kind }) => kind === 'canceled'))
 })
 
 t.test(

@@ -1,4 +1,4 @@
-import { EMPTY, groupId, NO_LEASE, utf8, type GroupId, type RevisionEvents } from '@kvorum/model'
+import { EMPTY, groupId, NO_LEASE, utf8, type GroupId, type PlacedEvents } from '@kvorum/model'
 import t from 'tap'
 import {
   advanceMerging,
@@ -15,8 +15,9 @@ const B = groupId(2)
 const C = groupId(3)
 const ROOM = 1_000_000
 
-const put = (revision: number, key: string): RevisionEvents => ({
+const put = (revision: number, key: string): PlacedEvents => ({
   revision,
+  positions: [0],
   events: [
     {
       kind: 'put',
@@ -44,7 +45,7 @@ const start = (seen = 0, from = 0): Merging =>
   )
 
 interface News {
-  readonly events?: readonly RevisionEvents[]
+  readonly events?: readonly PlacedEvents[]
   readonly promised?: readonly { readonly revision: number; readonly index: number }[]
 }
 

@@ -15,11 +15,11 @@ import {
   ok,
   type Op,
   passesFence,
+  type PlacedEvents,
   refuse,
   type Reply,
   type Result,
   type Revision,
-  type RevisionEvents,
   sessionId,
   type ShardCommand,
   type Term,
@@ -87,7 +87,7 @@ export interface Applied {
   /** Whether the entry changed a key, and so made that revision. */
   readonly changed: boolean
   /** Its changes; null where there are none or too many to hold, then `readHistory` has them. */
-  readonly events: RevisionEvents | null
+  readonly events: PlacedEvents | null
 }
 
 /** An entry that has been carried out and is not to be seen yet. */
@@ -446,7 +446,7 @@ export function finish(
   machine.appliedTerm = at.term
   machine.digest = chainDigest(machine, refused, entry.sum)
   closeEntry(entry)
-  const events =
-    entry.changed && entry.events !== null ? { revision: entry.revision, events: entry.events } : null
+  const { revision, positions } = entry
+  const events = entry.changed && entry.events !== null ? { revision, events: entry.events, positions } : null
   return { result, revision: at.stamp ?? machine.revision, changed: entry.changed, events }
 }

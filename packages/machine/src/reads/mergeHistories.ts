@@ -15,28 +15,37 @@ export interface MergedHistory {
 
 /**
  * Pages of the history of several shards, all from the same revision on. They go as far as the one that ends first:
- * behind it another shard's events may be missing. Changes of one revision are put in the order of its operations,
- * and of one operation, which may delete keys of several shards, by key: as they lie in the store of a node that has
- * all shards, and as etcd tells them.
+ * behind it another shard's events may be missing.
  */
 export function mergeHistories(
   pages: readonly { readonly events: readonly PlacedEvents[]; readonly next: Revision }[],
 ): MergedHistory {
   const next = Math.min(...pages.map(page => page.next))
-  const byRevision = new Map<Revision, Placed[]>()
+  const byRevision = new Map<Revision, PlacedEvents[]>()
   for (const { events: page } of pages) {
-    for (const { revision, events, positions } of page) {
-      if (revision >= next) break
-      const placed = events.map((event, i) => ({ position: positions[i] ?? 0, event }))
-      const known = byRevision.get(revision)
-      if (known === undefined) byRevision.set(revision, placed)
-      else known.push(...placed)
+    for (const part of page) {
+      if (part.revision >= next) break
+      const known = byRevision.get(part.revision)
+      if (known === undefined) byRevision.set(part.revision, [part])
+      else known.push(part)
     }
   }
   const events = [...byRevision]
     .sort(([a], [b]) => a - b)
-    .map(([revision, placed]) => ({ revision, events: placed.sort(byPosition).map(({ event }) => event) }))
+    .map(([revision, parts]) => joinEvents(revision, parts))
   return { events, next }
+}
+
+/**
+ * What several shards changed in one revision, in the order of its operations. One operation may delete keys of several
+ * shards; these are ordered by key. That is the order of the history rows, and the one in which etcd reports them.
+ */
+export function joinEvents(revision: Revision, parts: readonly PlacedEvents[]): RevisionEvents {
+  if (parts.length === 1) return { revision, events: parts[0]!.events }
+  const placed = parts.flatMap(({ events, positions }) =>
+    events.map((event, i) => ({ position: positions[i] ?? 0, event })),
+  )
+  return { revision, events: placed.sort(byPosition).map(({ event }) => event) }
 }
 
 interface Placed {

@@ -36,6 +36,8 @@ export interface EntryWrites {
   keysDelta: number
   /** Null: too many to hold; the history rows have them. */
   events: WatchEvent[] | null
+  /** For each of `events`, the position of its operation in the request. */
+  readonly positions: number[]
 }
 
 /** `stamp`: the revision that the oracle gave the entry; null: the next one of the shard. */
@@ -56,6 +58,7 @@ export const openEntry = (
   logicalDelta: 0,
   keysDelta: 0,
   events: machine.applying === 0 ? [] : null,
+  positions: [],
 })
 
 export function write(entry: EntryWrites, key: Uint8Array, value: Uint8Array | null): void {
@@ -180,5 +183,7 @@ function remember(entry: EntryWrites, position: number, event: WatchEvent): void
   write(entry, rowKey, encodeHistory(machine.checksum, rowKey, record))
   entry.changed = true
   entry.changes++
-  entry.events?.push(event)
+  if (entry.events === null) return
+  entry.events.push(event)
+  entry.positions.push(position)
 }

@@ -32,7 +32,7 @@ export function applyPut(turn: Turn, group: Group, entry: Entry, put: PlainPut):
   if (raft !== null && raft.role === 'leader' && entry.term === raft.term) armLeases(turn, group)
   if (stamp !== null) {
     revisionEntryApplied(turn, group, entry, stamp, null)
-    noteApplied(turn, group, stamp, isWatched ? { revision: stamp, events } : null)
+    noteApplied(turn, group, stamp, isWatched ? { revision: stamp, events, positions: ONLY_OPERATION } : null)
   } else if (hub !== undefined) publishPut(turn, hub, shard.revision, events)
   const proposal = group.proposals.get(entry.index)
   if (proposal === undefined) return true
@@ -59,4 +59,5 @@ function meetsLocks(transactions: Transactions, { data, keyStart, keyEnd, sessio
   )
 }
 
+const ONLY_OPERATION: readonly number[] = [0]
 const PUT_REPLY: Reply = { kind: 'op', op: { kind: 'put', prev: null } }

@@ -1,4 +1,5 @@
-import type { Epoch, GroupId, Index, RevisionEvents } from '@kvorum/model'
+import type { Epoch, GroupId, Index, PlacedEvents } from '@kvorum/model'
+import { joinEvents } from '@kvorum/machine'
 import { resolvedByLog, type Advance } from '@kvorum/placement'
 import type { Group, Turn } from '../state/state.js'
 import { askLeaders } from './asking.js'
@@ -7,7 +8,7 @@ import { shardsOf } from './hubState.js'
 import { isOracleMode, leaveDense, nameOf } from './leaveDense.js'
 import { advanceMerging, loseEvents, splitMerging, takeMerged, type Merging } from './merging.js'
 import type { ShardNews } from './news.js'
-import { publishLost, publishParts, publishTo } from './publish.js'
+import { publishLost, publishTo } from './publish.js'
 import { driveRemote, isRemote, outdatedRemotes } from './remoteHub.js'
 import { isResting } from './resting.js'
 import { placeStranded, strand } from './stranded.js'
@@ -84,7 +85,7 @@ function tellHubs(turn: Turn, hubs: Iterable<ShardHub>, upTo: ReadonlyMap<GroupI
 }
 
 function tellHub(turn: Turn, hub: ShardHub, merging: Merging, upTo: ReadonlyMap<GroupId, Index>): void {
-  const advances = new Map<GroupId, Advance<RevisionEvents>>()
+  const advances = new Map<GroupId, Advance<PlacedEvents>>()
   for (const { group, stream } of merging.watch.streams) {
     const news = turn.state.hub.news.get(group)
     const index = upTo.get(group) ?? appliedOf(turn, group)
@@ -126,9 +127,5 @@ function tellWatchers(turn: Turn, hub: ShardHub, merging: Merging): void {
     publishLost(hub, merged.after + 1, merging.watch.emitted)
     return
   }
-  for (const { revision, events } of merged.revisions) {
-    const [only, ...others] = events
-    if (only !== undefined && others.length === 0) publishTo(turn, hub, only)
-    else publishParts(turn, hub, revision, events)
-  }
+  for (const { revision, events } of merged.revisions) publishTo(turn, hub, joinEvents(revision, events))
 }

@@ -1,4 +1,4 @@
-import type { Epoch, GroupId, Revision, RevisionEvents } from '@kvorum/model'
+import type { Epoch, GroupId, Revision, PlacedEvents } from '@kvorum/model'
 import {
   emitMerged,
   newMergedWatch,
@@ -17,7 +17,7 @@ import { eventBytes } from './recent.js'
  * read them from the history when their time has come.
  */
 export interface Merging {
-  watch: MergedWatch<RevisionEvents>
+  watch: MergedWatch<PlacedEvents>
   /** Of the events held. */
   heldBytes: number
   /** At or below this, events are missing here: they came before there was anybody to keep them, or were let go. */
@@ -47,7 +47,7 @@ export const createMerging = (
 /** Holds what was applied, up to `bytesMax`, and notes what was promised. */
 export function advanceMerging(
   merging: Merging,
-  advances: ReadonlyMap<GroupId, Advance<RevisionEvents>>,
+  advances: ReadonlyMap<GroupId, Advance<PlacedEvents>>,
   bytesMax: number,
 ): void {
   merging.watch = watchAdvanced(merging.watch, advances)
@@ -74,7 +74,7 @@ export function splitMerging(merging: Merging, split: Parameters<typeof watchSpl
 
 /** What may be told to watchers now: whole revisions in order, or that they have to read the history behind `after`. */
 export type Merged =
-  | { readonly kind: 'events'; readonly revisions: readonly EventsOfRevision<RevisionEvents>[] }
+  | { readonly kind: 'events'; readonly revisions: readonly EventsOfRevision<PlacedEvents>[] }
   | { readonly kind: 'lost'; readonly after: Revision }
 
 /** Takes out what can come out; null: nothing. Everything up to `merging.watch.emitted` is told then. */

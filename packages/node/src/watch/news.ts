@@ -1,23 +1,18 @@
-import type { GroupId, Index, Revision, RevisionEvents } from '@kvorum/model'
+import type { GroupId, Index, Revision, PlacedEvents } from '@kvorum/model'
 import { noteSeen } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { leaveDense } from './leaveDense.js'
 
 /** What has happened to a shard in oracle mode and the hubs were not told yet; they are once a turn. */
 export interface ShardNews {
-  events: RevisionEvents[]
+  events: PlacedEvents[]
   promised: { readonly revision: Revision; readonly index: Index }[]
   /** Events up to here did not come along. */
   lostUpTo: Revision
 }
 
 /** A shard in oracle mode has changed keys; null: more of them than fit in memory. */
-export function noteApplied(
-  turn: Turn,
-  group: Group,
-  revision: Revision,
-  events: RevisionEvents | null,
-): void {
+export function noteApplied(turn: Turn, group: Group, revision: Revision, events: PlacedEvents | null): void {
   noteSeen(turn.state, revision)
   leaveDense(turn, group)
   if (turn.state.hub.merged.size === 0) return

@@ -2,6 +2,7 @@ import {
   toKeyString,
   watchResponseBytes,
   type GroupId,
+  type PlacedEvents,
   type Revision,
   type RevisionEvents,
   type WatchEvent,
@@ -26,7 +27,7 @@ import { addRecent, createRecent, passOver } from './recent.js'
  * All events of one revision, to everybody who is up to date and wants them. Null: there are more than fit in
  * memory; everybody reads them from the history.
  */
-export function publish(turn: Turn, group: Group, revision: Revision, events: RevisionEvents | null): void {
+export function publish(turn: Turn, group: Group, revision: Revision, events: PlacedEvents | null): void {
   if (isOracleMode(group)) {
     noteApplied(turn, group, revision, events)
     return
@@ -69,31 +70,6 @@ export function publishLost(hub: ShardHub, first: Revision, revision: Revision):
 export function publishTo(turn: Turn, hub: ShardHub, events: RevisionEvents): void {
   addRecent(hub.recent, events, turn.state.options.limits.recentEventsBytesMax)
   for (const [watcher, list] of wantedOf(hub, events.events)) deliver(turn, watcher, events.revision, list)
-}
-
-/**
- * Events of one revision from several shards. Their order is that of the operations, which only the history has: who
- * wants events of more than one shard reads them there.
- */
-export function publishParts(
-  turn: Turn,
-  hub: ShardHub,
-  revision: Revision,
-  parts: readonly RevisionEvents[],
-): void {
-  hub.recent = createRecent(revision)
-  const wanted = new Map<Watcher, WatchEvent[] | 'several'>()
-  for (const { events } of parts) {
-    for (const [watcher, list] of wantedOf(hub, events))
-      wanted.set(watcher, wanted.has(watcher) ? 'several' : list)
-  }
-  for (const [watcher, list] of wanted) {
-    if (list !== 'several') deliver(turn, watcher, revision, list)
-    else if (revision >= watcher.next) {
-      watcher.next = revision
-      addBehind(watcher)
-    }
-  }
 }
 
 function wantedOf(hub: ShardHub, events: readonly WatchEvent[]): Map<Watcher, WatchEvent[]> {
