@@ -1,9 +1,10 @@
 /** How failed attempts are retried: capped exponential back-off with full jitter. */
 export interface RetryPolicy {
-  /** Maximum number of attempts, including the first. 1: never retry. */
+  /** Maximum number of attempts, including the first; 1 disables retries. Default: 10. */
   readonly attemptsMax: number
-  /** Upper limit of the first pause in milliseconds. It doubles with each further pause. */
+  /** Upper bound of the delay before the first retry, in milliseconds. It doubles with each retry. Default: 50. */
   readonly initialMs: number
+  /** Upper bound of any delay, in milliseconds. Default: 1000. */
   readonly maxMs: number
 }
 

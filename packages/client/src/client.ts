@@ -30,9 +30,10 @@ import { Transport } from './transport.js'
 import { Users } from './users.js'
 
 /**
- * A connection to a cluster. Failed reads are retried on other servers until the timeout. So are writes of keys where the servers
- * apply them exactly once. Any other write is retried only if no server can have seen it; otherwise it rejects with
- * `indeterminate` set, and the caller decides what to do.
+ * A connection to a cluster. Failed reads are retried on other servers until the call times out or runs out of
+ * attempts. So are puts, deletes and transactions when the servers can apply them exactly once; see `exactlyOnce`. Any
+ * other write is retried only if it is known to have had no effect. If a write may have been applied and cannot be
+ * retried, it rejects with `indeterminate` set, and the caller decides what to do.
  */
 export class KvorumClient extends Keyspace {
   readonly #channel: Channel
@@ -42,8 +43,8 @@ export class KvorumClient extends Keyspace {
   readonly #keepAlive: KeepAlive
 
   /**
-   * `servers`: servers in this process, by address, used instead of the endpoints. `kvorum/embed` and `kvorum/testing` provide
-   * them.
+   * Creates a client without waiting for a connection; most programs use `connect` instead. `servers` maps addresses to
+   * in-process servers that replace the endpoints. It is meant for `kvorum/embed` and `kvorum/testing`.
    */
   constructor(options: AnyConnectOptions, servers: ReadonlyMap<string, OwnServer> | null = null) {
     const settings = settingsOf(options)
@@ -68,6 +69,7 @@ export class KvorumClient extends Keyspace {
     return new Users(this.#channel)
   }
 
+  /** Lists the members of the cluster. With `serializable`, one server responds from its own, possibly stale, list. */
   async members(options: { readonly serializable?: boolean } & CallOptions = {}): Promise<readonly Member[]> {
     const request = { linearizable: options.serializable !== true }
     const message = await this.#call('members', METHODS.memberList, request, 'read', options)
@@ -85,13 +87,15 @@ export class KvorumClient extends Keyspace {
     return memberOf(message.member)
   }
 
-  /** Removes a member for good: its process exits, and its id is never used again. Resolves with the remaining members. */
+  /**
+   * Removes a member permanently: its process exits, and its id is never reused. Resolves with the remaining members.
+   */
   async removeMember(id: bigint, options: CallOptions = {}): Promise<readonly Member[]> {
     const message = await this.#call('call', METHODS.memberRemove, { ID: idOf('id', id) }, 'write', options)
     return message.members.map(memberOf)
   }
 
-  /** Changes the URLs at which the other members reach a member. */
+  /** Changes the peer URLs of a member. Resolves with all members. */
   async updateMember(
     id: bigint,
     peerUrls: readonly string[],
@@ -102,13 +106,13 @@ export class KvorumClient extends Keyspace {
     return message.members.map(memberOf)
   }
 
-  /** Promotes a learner that has caught up to a voter. */
+  /** Promotes a learner to a voting member. The learner must have caught up. Resolves with all members. */
   async promoteMember(id: bigint, options: CallOptions = {}): Promise<readonly Member[]> {
     const message = await this.#call('call', METHODS.memberPromote, { ID: idOf('id', id) }, 'write', options)
     return message.members.map(memberOf)
   }
 
-  /** Transfers the leadership to the voter `to`. `leader` is the endpoint of the current leader, which must do it. */
+  /** Transfers leadership to the voting member `to`. `leader` must be the endpoint of the current leader. */
   async moveLeader(leader: string, to: bigint, options: CallOptions = {}): Promise<void> {
     checkNames('call', options)
     const request = { targetID: idOf('to', to) }
@@ -117,7 +121,10 @@ export class KvorumClient extends Keyspace {
     )
   }
 
-  /** The status of one server, which need not be among the endpoints. Without `endpoint`, of any server. */
+  /**
+   * Returns the status of the server at `endpoint`, which need not be one of the client's endpoints. Without
+   * `endpoint`, any server responds.
+   */
   async status(endpoint?: string, options: CallOptions = {}): Promise<Status> {
     if (endpoint === undefined) {
       return statusOf(await this.#call('call', METHODS.status, {}, 'read', options))
@@ -132,7 +139,10 @@ export class KvorumClient extends Keyspace {
 
   // --- maintenance
 
-  /** Discards the history before this revision. `physical`: resolve only when it is deleted from the server's disk. */
+  /**
+   * Discards the history before `revision`. With `physical`, resolves only once it has been removed from the server's
+   * disk.
+   */
   async compact(
     revision: number,
     options: { readonly physical?: boolean } & CallOptions = {},
@@ -141,7 +151,7 @@ export class KvorumClient extends Keyspace {
     await this.#call('compact', METHODS.compact, request, 'write', options)
   }
 
-  /** The leases of all clients, as known to the server that answers. */
+  /** Lists the lease ids of all clients, as known to the server that responds. */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
     const message = await this.#call('call', METHODS.leases, {}, 'read', options)
     return message.leases.map(lease => lease.ID)
@@ -164,7 +174,7 @@ export class KvorumClient extends Keyspace {
     return gone
   }
 
-  /** A hash of the data of one server, at `revision` or at its latest one. Compare it between members. */
+  /** Returns a hash of one server's data, for comparing members. `revision` defaults to the server's latest. */
   async hashKv(
     endpoint: string,
     options: { readonly revision?: number } & CallOptions = {},
@@ -178,7 +188,9 @@ export class KvorumClient extends Keyspace {
     )
   }
 
-  /** Shrinks the database file of an etcd server, which serves no requests meanwhile. kvorum servers never need it. */
+  /**
+   * Shrinks the database file of an etcd server, which blocks requests while it runs. kvorum servers never need this.
+   */
   async defragment(endpoint: string, options: CallOptions = {}): Promise<void> {
     checkNames('call', options)
     await this.#withEndpoint(endpoint, target =>
@@ -186,15 +198,19 @@ export class KvorumClient extends Keyspace {
     )
   }
 
-  /** A backup of all data of one server, in the format of etcd's snapshot files; see SnapshotPiece. */
+  /**
+   * Streams a backup of one server's data, in etcd's snapshot format. If the connection is lost, the iterator rejects;
+   * the download is not resumed on another server.
+   */
   snapshot(options: Pick<CallOptions, 'signal'> = {}): AsyncGenerator<SnapshotPiece, void, undefined> {
     checkNames('snapshot', options)
     return snapshotPieces(this.#transport, options.signal)
   }
 
   /**
-   * The newest revision that there was at a time, for reads of the past; null: the cluster does not know. Members look once a
-   * second. Only kvorum servers tell.
+   * Returns the revision that was current at `time` (a Date, or milliseconds since the epoch), for use as the
+   * `revision` of a read. Returns null if the cluster has no record of that time. Members record their revision once a
+   * second. Not supported by etcd.
    */
   async revisionAt(time: Date | number, options: CallOptions = {}): Promise<number | null> {
     const at = Math.floor(Number(time))
@@ -225,12 +241,15 @@ export class KvorumClient extends Keyspace {
     }
   }
 
-  /** Resolves when at least one server is connected; see `connect`. */
+  /** Resolves once at least one server is connected. Rejects with ERR_KV_NOT_CONNECTED if none can be reached. */
   async ready(timeoutMs = this.#transport.settings.timeoutMs): Promise<void> {
     await this.#endpoints.acquire(timeoutMs)
   }
 
-  /** Ends watches and keep-alives, and rejects pending calls. Leases are not revoked. */
+  /**
+   * Ends all watches, stops renewing leases, and rejects pending calls with ERR_KV_CLOSED. Leases are not revoked: they
+   * expire after their TTL, along with any locks that depend on them, and their signals are not aborted.
+   */
   async close(): Promise<void> {
     this.#transport.close()
     await this.#keepAlive.close()
@@ -241,7 +260,10 @@ export class KvorumClient extends Keyspace {
   }
 }
 
-/** Checks the options and connects to at least one server. */
+/**
+ * Creates a client and resolves once at least one server is connected. Rejects with ERR_KV_INVALID_ARGUMENT if the
+ * options are invalid, and with ERR_KV_NOT_CONNECTED if no server can be reached.
+ */
 export async function connect(options: AnyConnectOptions): Promise<KvorumClient> {
   options.signal?.throwIfAborted()
   const client = new KvorumClient(options)

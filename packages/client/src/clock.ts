@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 
-/** The source of time and randomness of the client, so that tests can control both. */
+/** The client's source of time and randomness. Tests can replace it to control both. */
 export interface Clock {
   /** Monotonic time in milliseconds. */
   now(): number
@@ -13,6 +13,7 @@ export interface Clock {
 /** Node's timers go off at once if they are given more. */
 export const TIMER_MAX_MS = 2 ** 31 - 1
 
+/** The default clock, based on `performance.now`, `setTimeout` and `Math.random`. */
 export const systemClock: Clock = {
   now: () => performance.now(),
   timer: (ms, callback) => {
@@ -29,7 +30,7 @@ export function newId(clock: Clock): string {
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-/** Resolves after `ms`, or rejects with the signal's reason. */
+/** Resolves after `ms` milliseconds on `clock`. Rejects with the signal's reason if it is aborted first. */
 export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) return reject(signal.reason as Error)

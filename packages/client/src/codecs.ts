@@ -2,19 +2,22 @@ import { fromUtf8 } from '@kvorum/model'
 import { invalid, KvorumError } from './error.js'
 import type { Bytes } from './keys.js'
 
-/** How the values of a program become bytes, and back. */
+/** Converts values to and from the bytes that are stored. */
 export interface Codec<Value> {
   readonly encode: (value: Value) => Bytes
   readonly decode: (bytes: Uint8Array) => Value
 }
 
+/** Passes bytes through unchanged. */
 export const bytes: Codec<Uint8Array> = { encode: value => value, decode: value => value }
 
+/** Stores strings as UTF-8. */
 export const text: Codec<string> = { encode: value => value, decode: fromUtf8 }
 
 /**
- * JSON. `check` gets what was stored, and gives back the value that it is, or throws: the parse function of a schema library fits.
- * Without it the type is what the program says.
+ * Stores values as JSON. `check` receives each parsed value and either returns it as a `Value` or throws; a schema
+ * library's parse function works well. Without `check`, values are not validated. Reading a value that cannot be parsed
+ * or fails the check rejects with ERR_KV_VALUE_INVALID.
  */
 export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> => ({
   encode: value => {

@@ -1,38 +1,41 @@
 import type { Outcome } from '@kvorum/model'
 
-/** Stable names; see `codeOf` for how they follow from the server's. */
+/** A stable error code, such as ERR_KV_LEASE_NOT_FOUND. */
 export type KvorumErrorCode = `ERR_KV_${string}`
 
 export interface KvorumErrorFacts {
-  /** The gRPC status of the answer; null if the client itself failed. */
+  /** The gRPC status code of the response; null if the error originated in the client. */
   readonly grpcStatus?: number | null
   readonly retryable?: boolean
   /** Default: `notApplied`. */
   readonly outcome?: Outcome
   /** Shorthand for the outcome `unknown`. */
   readonly indeterminate?: boolean
-  /** With ERR_KV_COMPACTED, if the server tells it: the history up to this revision is gone. */
+  /** For ERR_KV_COMPACTED, the revision at which the history was compacted, if the server reports it. */
   readonly compactRevision?: number
   readonly cause?: unknown
 }
 
 /**
- * All errors of the client, except the reason of an aborted signal, which is passed on unchanged. Programs should check
- * `code`, `retryable` and `indeterminate`; messages are for people and may change.
+ * The error type of the client. An aborted call is the exception: it rejects with the signal's reason, unchanged. Check
+ * `code`, `retryable` and `indeterminate` rather than the message, which may change between releases.
  */
 export class KvorumError extends Error {
   override readonly name = 'KvorumError'
   readonly code: KvorumErrorCode
+  /** The gRPC status code of the response; null if the error originated in the client. */
   readonly grpcStatus: number | null
-  /** The same call may succeed later, and repeating it cannot apply a write twice. */
+  /** True if the same call may succeed later, and retrying it cannot apply a write twice. */
   readonly retryable: boolean
   /**
-   * What happened to a failed write. `notApplied`: it had no effect and will have none. `applied`: it took effect, and only
-   * the answer was lost. `unknown`: it may have taken effect, or may still do so shortly. For reads always `notApplied`.
+   * What happened to a failed write. `notApplied`: it had no effect and never will. `applied`: it took effect, and only
+   * the response was lost. `unknown`: it may have taken effect, or may still do so shortly. Always `notApplied` for
+   * reads.
    */
   readonly outcome: Outcome
-  /** The outcome is not `notApplied`, so repeating the write could apply it twice. The client never does that by itself. */
+  /** True if `outcome` is `applied` or `unknown`, so retrying the write could apply it twice. */
   readonly indeterminate: boolean
+  /** For a watch that fails with ERR_KV_COMPACTED, the revision at which the history was compacted; otherwise null. */
   readonly compactRevision: number | null
 
   constructor(code: KvorumErrorCode, message: string, facts: KvorumErrorFacts = {}) {

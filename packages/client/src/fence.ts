@@ -4,7 +4,7 @@ import { KvorumError } from './error.js'
 import { METHODS } from './method.js'
 import { compare, txnRequest } from './txn.js'
 
-/** What a holder has to show: a key that is there for as long as the lock is held, and the revision that made it. */
+/** Proof of holding a lock: a key that exists only while the lock is held, and the revision at which it was created. */
 export interface Fence {
   readonly key: Uint8Array
   readonly revision: number

@@ -1,9 +1,9 @@
 /**
- * The client of a kvorum (or etcd) cluster.
+ * A client for kvorum and etcd clusters.
  *
  *   const db = await connect({ endpoints: 'http://127.0.0.1:2379' })
- *   client --calls--> freshChannel (is the answer new enough) --> guide (which server suits)
- *     --> transport (how often) --> endpoints (one connection each)
+ *   client --calls--> freshChannel (staleness checks) --> guide (server selection)
+ *     --> transport (retries) --> endpoints (one connection each)
  *     watch, keepAlive --streams--> transport
  */
 export { RETRY_DEFAULT, type RetryPolicy } from './backoff.js'

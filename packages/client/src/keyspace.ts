@@ -40,17 +40,18 @@ import { isReadOnly, TxnBuilder, txnRequest, txnResult, type Txn, type TxnResult
 import { Values } from './values.js'
 import { Watcher, type WatchOptions } from './watch.js'
 
-/** Options of a new lease. */
+/** Options for granting a lease. */
 export interface LeaseOptions extends CallOptions {
-  /** Default, and for 0n: the server picks an id. */
+  /** The id of the new lease. If omitted or 0n, the server picks one. */
   readonly id?: bigint
 }
 
 export interface LeaseTimes {
   /** Remaining seconds; -1 if the lease does not exist. */
   readonly remaining: number
+  /** The TTL that was granted, in seconds. */
   readonly granted: number
-  /** Attached keys, if they were asked for. */
+  /** The keys attached to the lease. Empty unless the `keys` option was set. */
   readonly keys: readonly Uint8Array[]
 }
 
@@ -65,19 +66,23 @@ export class Keyspace {
     this.#keepAlive = keepAlive
   }
 
-  /** The source of time and randomness of this client, for programs that also run in a simulation. */
+  /** The client's source of time and randomness. Use it in code that should also run in a simulation. */
   get clock(): Clock {
     return this.#channel.settings.clock
   }
 
-  /** The keys that begin with `prefix`, without the prefix. Locks, elections and the like are kept there, too. */
+  /**
+   * Returns a keyspace that adds `prefix` to every key it sends and strips it from every key it returns. Locks,
+   * elections and the other recipes created through it are stored under the prefix too.
+   */
   namespace(prefix: Bytes): Keyspace {
     return new Keyspace(below(this.#channel, bytesOf('the prefix of a namespace', prefix)), this.#keepAlive)
   }
 
   /**
-   * The same keys, writable only while `lock` is held. The servers check the lock with every write, and reject the write with
-   * ERR_KV_LOCK_LOST if the lock may be lost. The lock must be from this keyspace, not from a namespace of it.
+   * Returns a keyspace whose puts, deletes and transactions are applied only while `lock` is held. The servers check
+   * the lock atomically with each write; if it is no longer held, the write rejects with ERR_KV_LOCK_LOST. The lock
+   * must have been acquired through this keyspace, not through one of its namespaces.
    */
   fenced(lock: Fence): Keyspace {
     return new Keyspace(fencedBy(this.#channel, lock), this.#keepAlive)
@@ -88,6 +93,7 @@ export class Keyspace {
     return new Values(this, codec)
   }
 
+  /** Sets the value of a key, creating the key if it does not exist. */
   async put(key: Bytes, value: Bytes, options: PutOptions & CallOptions = {}): Promise<PutResult> {
     const request = putRequest(key, value, options)
     return putResult(await this.#channel.unary(METHODS.put, request, 'write', options))
@@ -99,6 +105,7 @@ export class Keyspace {
     return rangeResult(answer).entries[0] ?? null
   }
 
+  /** Reads the selected keys in a single request. For large ranges, use `entries`. */
   async range(keys: Keys, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
     return this.#range(rangeRequest(keys, options), options)
   }
@@ -107,15 +114,20 @@ export class Keyspace {
     return rangeResult(await this.#channel.unary(METHODS.range, request, 'read', options))
   }
 
+  /** Counts the selected keys without fetching them. */
   async count(keys: Keys, options: ReadOptions & CallOptions = {}): Promise<number> {
     return (await this.range(keys, { ...options, countOnly: true })).count
   }
 
-  /** All entries of a range in key order. They are fetched in pages, all at the same revision. */
+  /**
+   * Iterates over the selected entries in key order. They are fetched in pages, all at the same revision. Rejects with
+   * ERR_KV_COMPACTED if that revision is compacted before the last page is read.
+   */
   entries(keys: Keys, options: PagesOptions & CallOptions = {}): AsyncGenerator<Entry, void, undefined> {
     return pagesOf(request => this.#range(request, options), keys, options)
   }
 
+  /** Deletes the selected keys. It is not an error if none exist. */
   async delete(keys: Keys, options: DeleteOptions & CallOptions = {}): Promise<DeleteResult> {
     const request = deleteRequest(keys, options)
     return deleteResult(await this.#channel.unary(METHODS.deleteRange, request, 'write', options))
@@ -155,6 +167,7 @@ export class Keyspace {
     await callWith(this.#channel, 'call', METHODS.leaseRevoke, { ID: idOf('id', id) }, 'write', options)
   }
 
+  /** Returns the remaining and granted TTL of a lease. With `keys`, also returns the keys attached to it. */
   async leaseTimes(id: bigint, options: { readonly keys?: boolean } & CallOptions = {}): Promise<LeaseTimes> {
     const request = { ID: idOf('id', id), keys: options.keys ?? false }
     const message = await callWith(
@@ -172,70 +185,90 @@ export class Keyspace {
     }
   }
 
-  // --- recipes: what programs build of keys and leases, again and again
+  // --- recipes: common patterns built on keys and leases
 
   /**
-   * Waits for a lock. Uses the same keys as etcd's clients, so both can share locks. Rejects if the signal is aborted, or if
-   * the connection to the cluster is lost for too long to keep the place in the queue.
+   * Acquires a lock, waiting until it is free. Uses the same keys as etcd's clients, so locks can be shared with them.
+   * Rejects if the signal is aborted, or if the cluster is unreachable for so long that the caller loses its place in
+   * the queue.
    */
   lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
     return takeLock(this, name, options)
   }
 
-  /** Waits for one of a limited number of places (a semaphore). All callers must give the same number. */
+  /**
+   * Acquires a semaphore that allows up to `places` holders at a time, waiting until a place is free. All callers must
+   * pass the same number.
+   */
   semaphore(name: Bytes, places: number, options: LockOptions = {}): Promise<Lock> {
     return takeSemaphore(this, name, places, options)
   }
 
-  /** Waits to be elected leader. The others can read `value` of the leader. */
+  /**
+   * Joins an election and resolves once elected. Other clients can read the leader's `value` with `leader` and
+   * `leaders`.
+   */
   campaign(name: Bytes, value: Bytes, options: Omit<LockOptions, 'value'> = {}): Promise<Leadership> {
     return campaign(this, name, value, options)
   }
 
-  /** The current leader, with the value that it published; null if there is none. */
+  /** Returns the current leader's entry, which holds the value it published, or null if there is no leader. */
   leader(name: Bytes): Promise<Entry | null> {
     return leaderOf(this, name)
   }
 
-  /** The current leader and every later one, with the values that they publish. */
+  /**
+   * Yields the current leader's entry, and again whenever the leader or its value changes. Changes in quick succession
+   * may be skipped.
+   */
   leaders(name: Bytes, options: ViewOptions = {}): AsyncGenerator<Entry, void, undefined> {
     return leadersOf(this, name, options)
   }
 
-  /** A barrier: callers wait while somebody holds it. */
+  /** Returns a barrier, which blocks callers of `passed` while any client holds it. */
   barrier(name: Bytes): Barrier {
     return new Barrier(this, name)
   }
 
-  /** Changes of these keys, read by one process at a time, which go on after a restart where they were. */
+  /**
+   * Returns a durable stream of changes to `keys`. One process reads it at a time, and after a restart it resumes where
+   * it left off.
+   */
   changeStream(name: Bytes, keys: Keys, options: ChangeStreamOptions = {}): ChangeStream {
     return new ChangeStream(this, name, keys, options)
   }
 
-  /** A queue of jobs. Each job is taken by one worker. */
+  /** Returns a job queue. Each job is held by one worker at a time. */
   queue(name: Bytes, options: QueueOptions = {}): Queue {
     return new Queue(this, name, options)
   }
 
   /**
-   * Runs `work` as an isolated transaction. If something that it has read changes before its own changes are written, `work`
-   * runs again.
+   * Runs `work` as an optimistic transaction and resolves with its result. If a key that it read changes before its
+   * writes are committed, `work` runs again, so it should have no side effects. If it throws, nothing is written.
+   * `timeoutMs` applies to each request; use `signal` to limit the total time.
    */
   transact<Result>(work: (tx: Transaction) => Promise<Result>, options: CallOptions = {}): Promise<Result> {
     return transact(this, work, options)
   }
 
-  /** The current entries, and the updated ones after every change. */
+  /**
+   * Yields all selected entries in key order, and the full updated list after every change. Recovers from lost
+   * connections and from compaction.
+   */
   view(keys: Keys, options: ViewOptions = {}): AsyncGenerator<readonly Entry[], void, undefined> {
     return viewOf(this, keys, options)
   }
 
-  /** Registers a server of a service for as long as this process lives. With a check, the cluster looks whether it answers. */
+  /**
+   * Registers an instance of a service until the registration is closed or this process exits. With the `check` option,
+   * the cluster also runs health checks against it.
+   */
   register(service: Bytes, instance: Instance, options: RegisterOptions = {}): Promise<Registration> {
     return register(this, service, instance, { ...options, isPart: this.#channel.isPart === true })
   }
 
-  /** The healthy servers of a service, and the updated list after every change. */
+  /** Yields the healthy instances of a service, and the full updated list after every change. */
   instances(service: Bytes, options: ViewOptions = {}): AsyncGenerator<readonly Instance[], void, undefined> {
     return instancesOf(this, service, options)
   }

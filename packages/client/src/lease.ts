@@ -3,7 +3,10 @@ import { KvorumError } from './error.js'
 import type { KeepAlive } from './keepAlive.js'
 
 export interface LeaseEvents {
-  /** The lease has expired, or may have: it could not be renewed for its whole time to live. Emitted once. */
+  /**
+   * Emitted once if the lease has expired, was revoked by another call, or could not be renewed for a full TTL and so
+   * may have expired. Not emitted after `release`, `revoke` or closing the client.
+   */
   lost: [error: KvorumError]
 }
 
@@ -42,7 +45,7 @@ export class Lease extends EventEmitter<LeaseEvents> {
     this.emit('lost', error)
   }
 
-  /** Stops renewing the lease. It expires with its keys when its time to live is over. */
+  /** Stops renewing the lease without revoking it. When its TTL runs out, it expires and its keys are deleted. */
   release(): void {
     this.#keepAlive.remove(this.id)
   }

@@ -6,7 +6,7 @@ export type AlarmKind = 'noSpace' | 'corrupt'
 /** An alarm raised for one member. It affects the whole cluster. */
 export interface Alarm {
   readonly memberId: bigint
-  /** Null if this client does not know the kind. */
+  /** Null for a kind of alarm that this client does not recognize. */
   readonly kind: AlarmKind | null
 }
 

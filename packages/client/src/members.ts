@@ -26,7 +26,9 @@ export interface Status {
   /** Size of the database in bytes, and the part of it in use. */
   readonly dbSize: number
   readonly dbSizeInUse: number
-  /** Quota in bytes that raises the NOSPACE alarm; 0 from servers that do not report it (etcd before 3.6). */
+  /**
+   * The quota in bytes, above which the NOSPACE alarm is raised; 0 if the server does not report it (etcd before 3.6).
+   */
   readonly dbSizeQuota: number
   /** Current problems, such as an alarm or a missing leader. */
   readonly errors: readonly string[]

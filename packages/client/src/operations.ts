@@ -7,7 +7,10 @@ import { idOf, shown, wholeNumber } from './numbers.js'
 import { checkNames } from './optionNames.js'
 
 export interface PutOptions {
-  /** The key is deleted when this lease ends. Without a lease, the key is detached from its previous one. */
+  /**
+   * Attach the key to this lease, so that it is deleted when the lease expires or is revoked. If omitted, the key is
+   * detached from any previous lease, unless `keepLease` is set.
+   */
   readonly lease?: bigint | { readonly id: bigint }
   /** Return the entry as it was before the write. */
   readonly prevKv?: boolean
@@ -26,14 +29,15 @@ export interface ReadOptions {
   /** Read at this revision. Default: the latest. */
   readonly revision?: number
   /**
-   * Let the server answer from its own replica. The answer may be stale, but is never older than what this client has already seen:
-   * if it were, the client repeats the read as a linearizable one. Default: false, a linearizable read.
+   * Let the server respond from its own replica. The result may be stale, but is never older than what this client has
+   * already seen: in that case the client retries it as a linearizable read. Default: false (a linearizable read).
    */
   readonly serializable?: boolean
   /**
-   * Bounded staleness: the answer includes every write that was acknowledged at least this many milliseconds before the call. The
-   * nearest server, which may be a learner, answers from its own replica if it or this client has heard from a majority within that
-   * time. Otherwise the read is linearizable. It fails with `ERR_KV_TOO_OLD` if no majority can be reached.
+   * Bounded staleness: the result includes every write that was acknowledged at least this many milliseconds before the
+   * call. The nearest server, which may be a learner, responds from its own replica if it or this client has heard from
+   * a majority within that time. Otherwise the read is linearizable, and rejects with ERR_KV_TOO_OLD if no majority can
+   * be reached.
    */
   readonly maxAgeMs?: number
 }
@@ -46,7 +50,7 @@ export interface RangeOptions extends ReadOptions {
   readonly sortBy?: 'key' | 'version' | 'create' | 'mod' | 'value'
   readonly keysOnly?: boolean
   readonly countOnly?: boolean
-  /** Only entries with revisions within these inclusive bounds. They do not affect `count`. */
+  /** Return only entries whose revisions are within these inclusive bounds. The bounds do not affect `count`. */
   readonly minModRevision?: number
   readonly maxModRevision?: number
   readonly minCreateRevision?: number
@@ -56,7 +60,7 @@ export interface RangeOptions extends ReadOptions {
 export interface PutResult {
   readonly kind: 'put'
   readonly revision: number
-  /** Null if it was not asked for, or if there was none. */
+  /** The entry before the write. Null if the key did not exist or `prevKv` was not set. */
   readonly previous: Entry | null
 }
 
@@ -64,7 +68,7 @@ export interface DeleteResult {
   readonly kind: 'delete'
   readonly revision: number
   readonly deleted: number
-  /** Empty if they were not asked for. */
+  /** The deleted entries. Empty unless `prevKv` was set. */
   readonly previous: readonly Entry[]
 }
 

@@ -9,7 +9,7 @@ import { checkDiscovery, type DiscoveryOptions } from './servers/discovery.js'
 import { checkStrategy, type Strategy } from './servers/strategy.js'
 import type { Tracer } from './tracing.js'
 
-/** The logger that the client needs. A pino logger fits. */
+/** The logging interface that the client uses. Compatible with pino. */
 export interface Logger {
   debug(facts: object, text: string): void
   info(facts: object, text: string): void
@@ -39,7 +39,7 @@ export interface ConnectOptions {
   readonly endpoints: string | readonly string[]
   /** Lets the client discover the servers of the cluster. */
   readonly discovery?: DiscoveryOptions
-  /** Which server gets a call that any server can answer. Default: 'roundRobin'. */
+  /** How to choose a server for calls that any server can handle. Default: 'roundRobin'. */
   readonly strategy?: Strategy
   /**
    * Send writes directly to the leader of their keys, which saves a hop between servers. While the leader is unknown, they go to any
@@ -47,33 +47,51 @@ export interface ConnectOptions {
    */
   readonly toLeader?: boolean
   /**
-   * Retry writes until they are answered, and apply each exactly once. `true`: a write fails if the servers refuse that at the
-   * moment. Default: it is sent without this guarantee then, as to an etcd, which does not support it. `false`: never.
+   * Whether puts, deletes and transactions use a session, which lets the client retry them after a lost response
+   * without applying them twice.
+   *
+   * - Default: use a session if the servers grant one, and otherwise send the write without.
+   * - `true`: reject the write if the servers refuse a session.
+   * - `false`: never use a session.
+   *
+   * etcd has no sessions, so writes to it are always sent without one. A write without a session is not retried if it
+   * may have been applied.
    */
   readonly exactlyOnce?: boolean
+  /** A user name and password, or a token, for a cluster with authentication enabled. */
   readonly auth?: AuthOptions
   /**
-   * TLS settings for https endpoints and for those without a scheme. Rejected if an endpoint is http. `true` is TLS with the
-   * system's certificate authorities, which is also the default for https.
+   * TLS settings for https endpoints and for endpoints without a scheme. Cannot be combined with an http endpoint.
+   * `true` enables TLS with the system's certificate authorities, which is also the default for https.
    */
   readonly tls?: boolean | TlsOptions
-  /** Silent by default. */
+  /** Default: nothing is logged. */
   readonly logger?: Logger
-  /** Creates a span for every call except streams. An OpenTelemetry tracer fits. The servers' spans become part of the trace. */
+  /**
+   * Creates a span for every call except streams. Compatible with OpenTelemetry tracers. The servers' spans join the
+   * same trace.
+   */
   readonly tracer?: Tracer
   /** Closes the client when aborted, even while it is connecting. */
   readonly signal?: AbortSignal
-  /** Timeout of a call including retries, in milliseconds. Each call can override it. Default: 10000. */
+  /** Timeout for a call, including retries, in milliseconds. Each call can override it. Default: 10000. */
   readonly timeoutMs?: number
-  /** Timeout of one attempt of a read, in milliseconds; then another server is asked. Default: 4000. */
+  /**
+   * Timeout for a single attempt of a read or of an exactly-once write, in milliseconds. When it expires, the call is
+   * retried, on another server if there is one. Default: 4000.
+   */
   readonly attemptTimeoutMs?: number
-  /** Timeout of connecting to one server, in milliseconds. Default: 2000. */
+  /** Timeout for connecting to one server, in milliseconds. Default: 2000. */
   readonly connectTimeoutMs?: number
   readonly retry?: Partial<RetryPolicy>
-  /** Maximum number of calls in progress; further calls are rejected. Default: 10000. */
+  /** Maximum number of calls in flight. Further calls reject with ERR_KV_TOO_MANY_REQUESTS. Default: 10000. */
   readonly inFlightMax?: number
-  /** Let concurrent calls share one stream to each kvorum server, which costs both sides less. Default: true. */
+  /**
+   * Send concurrent calls over one shared stream per kvorum server, which reduces overhead on both sides. Default:
+   * true.
+   */
   readonly pipelining?: boolean
+  /** Replaces the source of time and randomness, for tests. Default: `systemClock`. */
   readonly clock?: Clock
   /** Options for the gRPC library. They override those that the client sets. */
   readonly channelOptions?: ChannelOptions
@@ -87,10 +105,13 @@ export interface FindingOptions extends Omit<ConnectOptions, 'endpoints' | 'disc
 
 export type AnyConnectOptions = ConnectOptions | FindingOptions
 
-/** Options of a single call. */
+/** Options for a single call. */
 export interface CallOptions {
+  /** Cancels the call, which then rejects with the signal's reason. A canceled write may still be applied. */
   readonly signal?: AbortSignal
+  /** Timeout for this call, including retries, in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number
+  /** Overrides the client's retry policy for this call. */
   readonly retry?: Partial<RetryPolicy>
 }
 

@@ -13,17 +13,20 @@ type Messages = pb.Messages
 export type RawRequest<Name extends RpcName> = Init<Messages[pb.Rpcs[Name]['request']]>
 export type RawResponse<Name extends RpcName> = Messages[pb.Rpcs[Name]['response']]
 
-/** A bidirectional stream. It ends when it is read to its end, when the loop is left, or with `cancel`. */
+/**
+ * A bidirectional stream. It closes when the server ends it, when you break out of the loop, or when you call `cancel`.
+ */
 export interface RawStream<Request, Response> extends AsyncIterable<Response> {
   send(request: Request): void
-  /** Ends the requests. Responses keep arriving. */
+  /** Tells the server that no more requests will be sent. Responses can still be read. */
   halfClose(): void
   cancel(): void
 }
 
 /**
- * Access to the messages of the API including their headers, with the same choice of servers and the same retries as
- * KvorumClient. For tools that print or forward the responses of a server.
+ * A low-level client that exposes the API's messages, including their headers, for tools that print or forward
+ * responses. It fails over between servers like KvorumClient, but has no exactly-once writes, and `toLeader` defaults
+ * to false.
  */
 export class RawClient {
   readonly #transport: Transport
@@ -43,7 +46,7 @@ export class RawClient {
     )
   }
 
-  /** Resolves when at least one server is connected. */
+  /** Resolves once at least one server is connected. Rejects with ERR_KV_NOT_CONNECTED if none can be reached. */
   async ready(timeoutMs = this.#transport.settings.timeoutMs): Promise<void> {
     await this.#endpoints.acquire(timeoutMs)
   }

@@ -5,7 +5,7 @@ import type { Transport } from './transport.js'
 /** A piece of a snapshot file. The last 32 bytes of the file are the SHA-256 hash of all bytes before them. */
 export interface SnapshotPiece {
   readonly bytes: Uint8Array
-  /** Number of bytes still to come. May be an estimate. */
+  /** Number of bytes remaining. May be an estimate. */
   readonly remaining: number
 }
 

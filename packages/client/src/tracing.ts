@@ -2,14 +2,14 @@ import { status as Status } from '@grpc/grpc-js'
 import type { Target } from './endpoint.js'
 import { KvorumError } from './error.js'
 
-/** The tracer that the client needs. One from @opentelemetry/api fits. */
+/** The tracing interface that the client uses. Compatible with tracers from @opentelemetry/api. */
 export interface Tracer {
-  /** A part of what is active at the moment. */
+  /** Starts a span as a child of the currently active span. */
   startSpan(name: string, options: SpanOptions): Span
 }
 
 export interface SpanOptions {
-  /** As @opentelemetry/api counts them: 2 is a client's. */
+  /** `SpanKind.CLIENT` in @opentelemetry/api. */
   readonly kind: 2
   readonly attributes: Record<string, string | number>
 }
@@ -17,7 +17,7 @@ export interface SpanOptions {
 export interface Span {
   spanContext(): SpanContext
   setAttributes(attributes: Record<string, string | number>): unknown
-  /** 2 is an error. */
+  /** Code 2 is `SpanStatusCode.ERROR` in @opentelemetry/api. */
   setStatus(status: { code: 2; message: string }): unknown
   end(): void
 }

@@ -23,7 +23,10 @@ import type { CallOptions } from './options.js'
 
 export type Relation = '=' | '!=' | '>' | '<'
 
-/** A condition that must hold for every key in its range. For a missing key, numbers compare as zero and values as false. */
+/**
+ * A condition that must hold for every key in its range. For a missing key, the version, revisions and lease count as
+ * zero, and any comparison of the value fails.
+ */
 export type Comparison = { readonly keys: Keys; readonly relation: Relation } & (
   | { readonly target: 'version' | 'create' | 'mod'; readonly operand: number }
   | { readonly target: 'lease'; readonly operand: bigint }
@@ -37,6 +40,7 @@ function own(comparison: Comparison): Comparison {
   return { ...comparison, keys, operand: bytesOf('a value to compare with', comparison.operand) }
 }
 
+/** Builds the conditions of a transaction. `create` and `mod` compare a key's `createRevision` and `modRevision`. */
 export const compare = {
   version: (keys: Keys, relation: Relation, operand: number): Comparison =>
     own({ target: 'version', keys, relation, operand }),
@@ -58,7 +62,7 @@ export type Operation =
   | { readonly kind: 'range'; readonly request: Init<pb.RangeRequest> }
   | { readonly kind: 'txn'; readonly txn: Txn }
 
-/** The operations of a transaction. They take the same arguments as the client's calls. */
+/** Builds the operations of a transaction. They take the same arguments as the corresponding client methods. */
 export const op = {
   put: (key: Bytes, value: Bytes, options?: PutOptions): Operation => ({
     kind: 'put',
@@ -82,7 +86,7 @@ function withoutAge(options: RangeOptions = {}): RangeOptions {
   throw invalid('an operation of a transaction cannot have maxAgeMs')
 }
 
-/** Runs all of `success` if every comparison holds, otherwise all of `failure`, at one revision. */
+/** A transaction. Atomically runs `success` if every comparison holds, and `failure` otherwise. */
 export interface Txn {
   readonly compares?: readonly Comparison[]
   readonly success?: readonly Operation[]
@@ -92,6 +96,7 @@ export interface Txn {
 export interface TxnResult {
   readonly kind: 'txn'
   readonly revision: number
+  /** True if every comparison held and `success` ran; false if `failure` ran. */
   readonly succeeded: boolean
   /** One result for each operation of the branch that ran. */
   readonly results: readonly OperationResult[]
@@ -198,20 +203,26 @@ export class TxnBuilder {
     this.#txn = txn
   }
 
+  /** Adds conditions, all of which must hold. */
   if(...compares: Comparison[]): TxnBuilder {
     const all = [...this.#txn.compares, ...compares.map(own)]
     return new TxnBuilder(this.#commit, { ...this.#txn, compares: all })
   }
 
-  /** `do` rather than `then`: an object with a method `then` is taken for a promise by `await`. */
+  /**
+   * Adds operations to run if all conditions hold. Not named `then`, because `await` would treat the builder as a
+   * promise.
+   */
   do(...operations: Operation[]): TxnBuilder {
     return new TxnBuilder(this.#commit, { ...this.#txn, success: [...this.#txn.success, ...operations] })
   }
 
+  /** Adds operations to run if any condition fails. */
   else(...operations: Operation[]): TxnBuilder {
     return new TxnBuilder(this.#commit, { ...this.#txn, failure: [...this.#txn.failure, ...operations] })
   }
 
+  /** Runs the transaction. A failed condition is not an error: check `succeeded` in the result. */
   commit(options?: CallOptions): Promise<TxnResult> {
     return this.#commit(this.#txn, options)
   }

@@ -14,7 +14,10 @@ const ACCESS = {
   readwrite: pb.PermissionType.READWRITE,
 } as const
 
-/** Access to a range of keys. An empty `end` means the single key; a single zero byte, all keys from `key` on. */
+/**
+ * Access to a range of keys. An empty `end` means only `key`; an `end` of one zero byte means all keys from `key`
+ * onward.
+ */
 export interface Permission {
   readonly access: Access
   readonly key: Uint8Array
@@ -28,8 +31,8 @@ export interface AddUserOptions extends CallOptions {
 }
 
 /**
- * Users and roles. Permissions are checked only after `enable`, which requires a user root with the role root. From then on,
- * clients must log in with the option `auth`.
+ * Manages users and roles. Permissions are enforced only after `enable`, which requires a user `root` with the role
+ * `root`. From then on, clients must log in with the `auth` option.
  */
 export class Users {
   readonly #channel: Channel
@@ -47,11 +50,14 @@ export class Users {
     await this.#call(METHODS.authDisable, {}, 'write', options)
   }
 
-  /** Whether authentication is enabled. Rejects with ERR_KV_UNIMPLEMENTED on etcd 3.4, which cannot tell. */
+  /**
+   * Whether authentication is enabled. Rejects with ERR_KV_UNIMPLEMENTED on etcd 3.4, which does not support this call.
+   */
   async enabled(options: CallOptions = {}): Promise<boolean> {
     return (await this.#call(METHODS.authStatus, {}, 'read', options)).enabled
   }
 
+  /** Creates a user, then grants each of `roles`. This is not atomic: if a grant fails, the user still exists. */
   async add(name: string, options: AddUserOptions = {}): Promise<void> {
     const { password, roles = [], ...others } = options
     const request = { name, password: password ?? '', options: { no_password: password === undefined } }
@@ -106,12 +112,13 @@ export class Users {
     await this.#call(METHODS.roleDelete, { role: name }, 'write', options)
   }
 
+  /** Grants a role access to `keys`. */
   async allow(role: string, access: Access, keys: Keys, options: CallOptions = {}): Promise<void> {
     const perm = { permType: oneOf('access', ACCESS, access), ...requestKeys(keys) }
     await this.#call(METHODS.roleGrantPermission, { name: role, perm }, 'write', options)
   }
 
-  /** Revokes a permission. `keys` must be exactly those of the permission, not a part of them. */
+  /** Revokes a permission from a role. `keys` must match the granted range exactly; a subset cannot be revoked. */
   async forbid(role: string, keys: Keys, options: CallOptions = {}): Promise<void> {
     await this.#call(METHODS.roleRevokePermission, { role, ...requestKeys(keys) }, 'write', options)
   }

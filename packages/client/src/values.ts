@@ -47,8 +47,9 @@ export class Values<Value> {
   }
 
   /**
-   * Replaces the value with the result of `change`, and tries again if somebody else changed it meanwhile. `change` gets null if
-   * the key does not exist, and returns null to delete it. Resolves with the new value.
+   * Replaces the value with the result of `change`, and resolves with the new value. If another client modifies the key
+   * first, `change` is called again. It receives null if the key does not exist, and can return null to delete it. Like
+   * a plain `put`, this detaches the key from its lease.
    */
   update(
     key: Bytes,
@@ -64,7 +65,7 @@ export class Values<Value> {
     }, options)
   }
 
-  /** Resolves with false if the key already exists. */
+  /** Creates the key if it does not exist. Resolves with false, without writing, if it does. */
   async create(key: Bytes, value: Value, options: CallOptions = {}): Promise<boolean> {
     const txn = { compares: [compare.missing(key)], success: [op.put(key, this.#codec.encode(value))] }
     return (await this.#db.txn(txn, options)).succeeded
@@ -90,7 +91,7 @@ export class Values<Value> {
       yield { kind, revision, name: entry.name, value: kind === 'put' ? this.#typed(entry).value : null }
   }
 
-  /** The current entries, and the updated ones after every change. */
+  /** Yields all selected entries in key order, and the full updated list after every change. */
   async *view(
     keys: Keys,
     options: ViewOptions = {},

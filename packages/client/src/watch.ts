@@ -14,13 +14,13 @@ import type { Channel } from './channel.js'
 import type { Stream } from './transport.js'
 
 export interface WatchOptions {
-  /** The first revision to watch. Default: the one after the watch was created. */
+  /** The first revision to watch. Default: only changes made after the watch has started. */
   readonly from?: number
   /** Include the previous entry with each event, if it has not been compacted. */
   readonly prevKv?: boolean
   /** Only puts, or only deletes. */
   readonly only?: 'put' | 'delete'
-  /** Receive an occasional batch without events that tells how far the watch has come. */
+  /** Make `batches()` also yield an occasional empty batch that reports how far the watch has progressed. */
   readonly progress?: boolean
   /** Ends the watch; the iterator then rejects with the signal's reason. */
   readonly signal?: AbortSignal
@@ -36,7 +36,10 @@ export interface WatchEvent {
   readonly previous: Entry | null
 }
 
-/** All events of one revision. Without events (only with `progress`): nothing else has happened up to this revision. */
+/**
+ * All events of one revision. An empty batch (only with `progress`) means that there are no further events up to this
+ * revision.
+ */
 export interface WatchBatch {
   readonly revision: number
   readonly events: readonly WatchEvent[]
@@ -47,12 +50,16 @@ type WatchStream = Stream<pb.WatchRequest, pb.WatchResponse>
 const QUEUE_DEFAULT = 64
 
 /**
- * A watch that survives lost connections: it resumes after the last revision that it has read, on another server if
- * needed. Iterate over it for single events, or over `batches()` for whole revisions, but only over one of them and only
- * once. It ends with `close()` or when the client is closed. An aborted signal or an error makes the iterator reject.
+ * A watch that survives lost connections: it resumes after the last revision it received, on another server if needed.
+ * Iterate over the watcher for single events, or over `batches()` for whole revisions; it can be iterated only once.
+ * Iteration ends when the watcher or the client is closed. It rejects if the signal is aborted or the watch fails, for
+ * example with ERR_KV_COMPACTED if the history it needs has been compacted.
  */
 export class Watcher implements AsyncIterable<WatchEvent> {
-  /** Resolves with the revision after which all events are delivered. Rejects if the server refuses the watch. */
+  /**
+   * Resolves once the watch has started, with a revision: every event after it will be delivered. Rejects if the server
+   * refuses the watch, or if it is closed first.
+   */
   readonly started: Promise<number>
   readonly #channel: Channel
   readonly #create: Init<pb.WatchCreateRequest>
@@ -92,7 +99,11 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     this.#done = this.#run(options.signal)
   }
 
-  /** The `from` with which another watch continues after the last delivered event without a gap; null before the first. */
+  /**
+   * The revision after the last one delivered, to pass as `from` to a new watch; null until something has been
+   * delivered. A revision counts as delivered from its first event on, so finish processing all of its events before
+   * you save this.
+   */
   get resumeRevision(): number | null {
     return this.#handedOut === null ? null : this.#handedOut + 1
   }

@@ -6,7 +6,7 @@ import { nextChange } from './changes.js'
 import { lockAt, type Lock } from './lock.js'
 import { folderOf, takePlace, type PlaceOptions } from './place.js'
 
-/** Blocks those who wait for it while at least one client holds it. */
+/** A barrier: `passed` blocks while at least one client holds it. */
 export class Barrier {
   readonly #db: Keyspace
   readonly #folder: Uint8Array
@@ -24,7 +24,7 @@ export class Barrier {
     return lockAt(await takePlace(this.#db, this.#folder, value, options))
   }
 
-  /** Resolves when nobody holds the barrier. */
+  /** Resolves once no client holds the barrier. */
   async passed(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     const prefix = this.#folder
     for (;;) {

@@ -10,25 +10,29 @@ import { takeLock, type Lock, type LockOptions } from './lock.js'
 import { again, folderOf } from './place.js'
 
 export interface ChangeStreamOptions {
-  /** Where a new stream begins: with all keys that are there, or with the next change. Default: `keys`. */
+  /**
+   * How a new stream starts: `keys` delivers all existing keys first, and `now` starts with the next change. Default:
+   * `keys`. A stream with `only: 'delete'` always starts with the next change.
+   */
   readonly begin?: 'keys' | 'now'
   /**
-   * Only puts, or only deletes; the server leaves out the others. A stream of deletes rejects with ERR_KV_COMPACTED if its history is
-   * gone, until it is moved.
+   * Deliver only puts or only deletes; the server filters out the rest. If the history it needs has been compacted, a
+   * stream of deletes rejects with ERR_KV_COMPACTED until you call `moveTo`.
    */
   readonly only?: 'put' | 'delete'
-  /** Seconds after which another process can take over if this one is gone. Default: 10. */
+  /** Seconds until another process can take over if this one crashes or loses its connection. Default: 10. */
   readonly ttl?: number
   /** Ends the stream; the iterator then rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }
 
 /**
- * A watch with a place of its own in the store. After a restart, of the program or of any server, it goes on behind the last
- * batch that was done. Every change comes at least once, in order, to one process at a time; others wait to take over.
+ * A watch that saves its position in the store. After the program or a server restarts, it resumes after the last batch
+ * that was marked `done`. Every change is delivered at least once and in order. One process reads at a time; the others
+ * wait to take over.
  *
- *     <name>/consumer/<lease>   who reads it, as in a lock
- *     <name>/position           the revision up to which everything is done
+ *     <name>/consumer/<lease>   the lock held by the current reader
+ *     <name>/position           the revision up to which all changes are done
  */
 export class ChangeStream implements AsyncIterable<ChangeBatch> {
   readonly #db: Keyspace
@@ -51,13 +55,16 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     this.#options = options
   }
 
-  /** The revision up to which everything is done; null: nobody has read the stream yet. */
+  /** Returns the revision up to which all changes are done, or null if no position has been saved yet. */
   async position(): Promise<number | null> {
     const entry = await this.#db.get(this.#position)
     return entry === null ? null : revisionIn(entry)
   }
 
-  /** Lets the next reader begin after `revision`; null: as a new stream. Not while somebody reads it. */
+  /**
+   * Makes the next reader start after `revision`, or start as a new stream if it is null. If the stream is being read,
+   * waits until the reader stops, so do not await this inside the loop.
+   */
   async moveTo(revision: number | null): Promise<void> {
     const { signal } = this.#options
     const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
@@ -169,13 +176,14 @@ interface Reading {
 const BEGINNINGS = { keys: 0, now: 1 } as const
 const BATCH_EVENTS = 1_000
 
-/** What happened at one revision, or some of the keys that were there. */
+/** The changes of one revision, or one page of the existing keys. */
 export class ChangeBatch implements WatchBatch {
   readonly revision: number
   readonly events: readonly WatchEvent[]
   /**
-   * `changes`: what happened at one revision. `keys` and, for the last of them, `lastKeys`: all keys as they are, because the
-   * stream is new, or its history was compacted. Whatever else the reader knows has been deleted.
+   * `changes`: the events of one revision. `keys`: one page of a full listing of the current keys, which is sent when
+   * the stream is new or its history was compacted. `lastKeys`: the final page of that listing. Any key that was not in
+   * the listing has been deleted.
    */
   readonly kind: 'changes' | 'keys' | 'lastKeys'
   readonly #done: () => Promise<void>
@@ -189,8 +197,9 @@ export class ChangeBatch implements WatchBatch {
   }
 
   /**
-   * Everything up to here is dealt with, and does not come again. Rejects with ERR_KV_LOCK_LOST if another process has taken
-   * over.
+   * Marks this batch and all earlier ones as processed, so that they are not delivered again. Has no effect on a `keys`
+   * batch: a listing counts as processed only with its `lastKeys` batch. Rejects with ERR_KV_LOCK_LOST or
+   * ERR_KV_LEASE_LOST if another process may have taken over.
    */
   done(): Promise<void> {
     return this.#done()

@@ -9,7 +9,10 @@ import { nextChange } from './changes.js'
 import { inTurn, Lock } from './lock.js'
 import { folderOf, untilKnown, type PlaceOptions } from './place.js'
 
-/** The leadership of an election that this client has won: a lock whose key holds the value that the leader publishes. */
+/**
+ * Held by the winner of an election. It is a lock whose key stores the value that the leader publishes. Call `release`
+ * to resign.
+ */
 export class Leadership extends Lock {
   readonly #db: Keyspace
   readonly #lease: Lease
@@ -20,7 +23,7 @@ export class Leadership extends Lock {
     this.#lease = lease
   }
 
-  /** Publishes a new value. */
+  /** Publishes a new value. Rejects with ERR_KV_LOCK_LOST if this client is no longer the leader. */
   async proclaim(value: Bytes, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     const txn = {
       compares: [compare.create({ key: this.key }, '=', this.revision)],

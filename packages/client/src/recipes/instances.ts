@@ -12,9 +12,9 @@ export interface Instance {
   readonly address: string
   /** Any JSON value. */
   readonly metadata?: unknown
-  /** Its share of the clients compared with the others, from 0 to 65535. Default: 1. */
+  /** Its relative share of the traffic, from 0 to 65535. Default: 1. */
   readonly weight?: number
-  /** Where it is, such as `eu-1a`. */
+  /** The zone it runs in, such as `eu-1a`. */
   readonly zone?: string
   readonly tags?: readonly string[]
 }

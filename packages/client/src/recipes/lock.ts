@@ -12,12 +12,15 @@ import { folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
 export type LockOptions = PlaceOptions
 
 /**
- * A held lock, or a held place of a semaphore. It uses the same keys as etcd's recipe, so it works together with etcdctl and
- * other clients. The first key below `<name>/` holds the lock.
+ * An acquired lock or semaphore. It uses the same keys as etcd's lock recipe, so it is compatible with etcdctl and
+ * other etcd clients. The oldest key under `<name>/` holds the lock.
  */
 export class Lock {
   readonly key: Uint8Array
-  /** A fencing token: it grows from one holder to the next, so writes under the lock can be checked; see `fenced`. */
+  /**
+   * A fencing token: it increases with each new holder, so writes from an earlier holder can be rejected. See
+   * `Keyspace.fenced`.
+   */
   readonly revision: number
   readonly #lease: Lease
 
@@ -27,12 +30,15 @@ export class Lock {
     this.#lease = lease
   }
 
-  /** Aborted when the lock is lost or may be lost. From then on, others can acquire it. */
+  /**
+   * Aborted when the lock's lease is lost or may have expired, after which others can acquire the lock. Not aborted by
+   * `release`, by closing the client, or if another client deletes the lock's key.
+   */
   get signal(): AbortSignal {
     return this.#lease.signal
   }
 
-  /** Releases the lock. The next in the queue acquires it. */
+  /** Releases the lock, so that the next waiter can acquire it. */
   release(): Promise<void> {
     return this.#lease.revoke()
   }

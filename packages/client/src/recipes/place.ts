@@ -6,13 +6,13 @@ import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { compare, op, type Txn, type TxnResult } from '../txn.js'
 
-/** Options for acquiring a lock or a similar place. */
+/** Options for acquiring a lock or semaphore, holding a barrier, or joining an election. */
 export interface PlaceOptions {
-  /** Seconds after which others can take over if this client is gone. Default: 10. */
+  /** Seconds until others can take over if this client crashes or loses its connection. Default: 10. */
   readonly ttl?: number
-  /** The value of its key. Default: empty. */
+  /** The value to store in the holder's key. Default: empty. */
   readonly value?: Bytes
-  /** Stops waiting when aborted. */
+  /** Cancels the wait when aborted. Has no effect once the lock is acquired. */
   readonly signal?: AbortSignal
 }
 

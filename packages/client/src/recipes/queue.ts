@@ -13,18 +13,19 @@ import { nextChange } from './changes.js'
 import { folderOf, leaseFor, untilKnown } from './place.js'
 
 export interface QueueOptions {
-  /** Seconds after which others can take the jobs of this client if it is gone. Default: 10. */
+  /** Seconds until other workers can take this client's jobs if it crashes or loses its connection. Default: 10. */
   readonly ttl?: number
 }
 
 const TTL_DEFAULT = 10
 
 /**
- * A queue of jobs, taken in the order in which they were added. A taken job stays in the queue, hidden from other workers, until
- * it is done. If its worker gives it back or disappears, the next one gets it. So each job is done at least once.
+ * A first-in, first-out job queue. A job that has been taken stays in the queue, hidden from other workers, until it is
+ * marked `done`. If its worker releases it or crashes, another worker can take it, so each job is processed at least
+ * once.
  *
  *     <name>/jobs/<id>     the job
- *     <name>/taken/<id>    exists while a worker has the job; bound to the worker's lease
+ *     <name>/taken/<id>    exists while a worker holds the job; attached to the worker's lease
  */
 export class Queue {
   readonly #db: Keyspace
@@ -46,19 +47,22 @@ export class Queue {
     this.#ttl = wholeNumber('ttl', options.ttl ?? TTL_DEFAULT, 1)
   }
 
-  /** Adds a job at the end, exactly once even if an answer is lost. */
+  /**
+   * Adds a job to the end of the queue. If a response is lost, it retries, and adds the job only if it is not in the
+   * queue.
+   */
   async add(value: Bytes, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     const key = concatBytes(this.#jobs, utf8(newId(this.#db.clock)))
     const txn = { compares: [compare.missing(key)], success: [op.put(key, bytesOf('a job', value))] }
     await untilKnown(this.#db, txn, options.signal)
   }
 
-  /** Number of jobs that are not done, including taken ones. */
+  /** Returns the number of unfinished jobs, including those that workers have taken. */
   size(): Promise<number> {
     return this.#db.count({ prefix: this.#jobs })
   }
 
-  /** Takes the first free job; waits until there is one. */
+  /** Takes the oldest available job, waiting until there is one. */
   async take(options: { readonly signal?: AbortSignal } = {}): Promise<Job> {
     for (;;) {
       const taken = await this.#db.range({ prefix: this.#taken }, { ...options, keysOnly: true })
@@ -75,7 +79,7 @@ export class Queue {
     }
   }
 
-  /** Gives back all taken jobs that are not done. */
+  /** Releases all unfinished jobs that were taken through this object. */
   async close(): Promise<void> {
     const lease = this.#lease
     this.#lease = null
@@ -115,10 +119,10 @@ export class Queue {
   }
 }
 
-/** A job that this client has taken. Nobody else gets it until it is given back or lost. */
+/** A job that this client has taken. No other worker can take it until it is released or its lease is lost. */
 export class Job {
   readonly value: Uint8Array
-  /** Aborted when the job may have gone to another worker. */
+  /** Aborted when the job's lease is lost, after which another worker may take the job. */
   readonly signal: AbortSignal
   readonly #db: Keyspace
   readonly #key: Uint8Array
@@ -138,7 +142,10 @@ export class Job {
     return fromUtf8(this.value)
   }
 
-  /** Removes the finished job from the queue. Rejects with ERR_KV_LOCK_LOST if another worker may have taken it. */
+  /**
+   * Removes the finished job from the queue. Rejects with ERR_KV_LOCK_LOST if the job is still queued but this worker
+   * no longer holds it.
+   */
   async done(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     const txn = {
       compares: [this.#isOurs],
@@ -151,7 +158,7 @@ export class Job {
     throw new KvorumError('ERR_KV_LOCK_LOST', 'the job was given to somebody else, and stays in the queue')
   }
 
-  /** Gives the job back to the queue, unless it is done. */
+  /** Returns the job to the queue. Has no effect if it is already done. */
   async release(): Promise<void> {
     const txn = { compares: [this.#isOurs], success: [op.delete(this.#claim.key)] }
     await untilKnown(this.#db, txn, undefined)

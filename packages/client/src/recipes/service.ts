@@ -24,17 +24,17 @@ import { compare, op } from '../txn.js'
 import type { Instance } from './instances.js'
 import { again, folderOf, leaseFor } from './place.js'
 
-/** Seconds, and how many checks in a row have to fail. */
+/** The timing of a health check. */
 interface CheckTimes {
-  /** From one check to the next. Default: 10. */
+  /** Seconds between checks. Default: 10. */
   readonly interval?: number
-  /** Without an answer a check has failed. Default: 2. */
+  /** Seconds to wait for a response before the check fails. Default: 2. */
   readonly timeout?: number
-  /** So many failed checks in a row make a server unhealthy. Default: 3. */
+  /** Number of consecutive failed checks after which the instance is unhealthy. Default: 3. */
   readonly failures?: number
 }
 
-/** How the cluster looks whether a server answers: it connects to it, or sends a GET. */
+/** How the cluster checks the health of an instance: by opening a TCP connection, or by sending an HTTP GET request. */
 export type CheckOptions =
   | ({ readonly kind: 'tcp' } & CheckTimes)
   | ({
@@ -48,9 +48,12 @@ export type CheckOptions =
 export interface RegisterOptions {
   /** Distinguishes instances at the same address. Default: a new id. */
   readonly id?: string
-  /** Seconds after which the instance is removed if this process is gone. Default: 10. */
+  /** Seconds until the instance is removed if this process crashes or loses its connection. Default: 10. */
   readonly ttl?: number
-  /** The server counts as healthy only while it passes. The name of the service then has to be one for DNS. */
+  /**
+   * A health check that the cluster runs; the instance is healthy only while it passes. The service name must then be a
+   * DNS label (1 to 63 lowercase letters, digits and hyphens). Not supported in a namespace.
+   */
   readonly check?: CheckOptions
 }
 
@@ -58,8 +61,9 @@ const TTL_DEFAULT = 10
 const PAUSES = { attemptsMax: Infinity, initialMs: 100, maxMs: 2_000 }
 
 /**
- * The registration of a service instance. It lasts while this process is alive and connected. If its lease is lost in an outage,
- * the instance is registered again. Keys and values are those of etcd's naming package, so gRPC clients in Go find it, too.
+ * The registration of a service instance. It lasts while this process is running and connected. If its lease is lost in
+ * an outage, the instance is registered again automatically. Keys and values follow etcd's naming package, so Go gRPC
+ * clients can discover it too.
  */
 export class Registration {
   readonly #db: Keyspace
@@ -99,6 +103,7 @@ export class Registration {
     if (this.#lease !== null) await this.#put(this.#lease)
   }
 
+  /** Deregisters the instance. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#running

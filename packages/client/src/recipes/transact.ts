@@ -10,7 +10,10 @@ import type { RangeResult } from '../operations.js'
 import type { CallOptions } from '../options.js'
 import { compare, op, type Comparison, type Operation } from '../txn.js'
 
-/** The view of a transaction: the store at one revision, with the transaction's own changes. */
+/**
+ * The argument of a `transact` callback. Reads see the store at a single revision, plus the transaction's own writes.
+ * Writes are buffered until the callback resolves.
+ */
 export class Transaction {
   readonly #db: Keyspace
   readonly #options: CallOptions

@@ -6,6 +6,7 @@ import type { Keyspace } from '../keyspace.js'
 import { checkNames } from '../optionNames.js'
 
 export interface ViewOptions {
+  /** Ends the iteration; the iterator then rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }
 

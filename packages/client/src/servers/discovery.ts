@@ -10,18 +10,21 @@ import { lookUp, type Found, type ResolveSrv } from './srv.js'
 
 /** How to find servers that are not in `endpoints`. */
 export interface DiscoveryOptions {
-  /** A domain whose SRV records name the members: `_etcd-client-ssl._tcp`, or without TLS `_etcd-client._tcp`. */
+  /** A domain whose SRV records list the members: `_etcd-client-ssl._tcp`, or `_etcd-client._tcp` without TLS. */
   readonly srv?: string
   /** Use only the records with this suffix after `etcd-client-ssl` or `etcd-client`. */
   readonly srvName?: string
   /**
-   * Switch to the members that the cluster lists, at their advertised client URLs, as soon as one of them is reachable, and
-   * follow later changes.
+   * Use the advertised client URLs from the cluster's member list as soon as one of them is reachable, and keep up with
+   * membership changes.
    */
   readonly members?: boolean
-  /** Age in milliseconds at which the next call triggers a refresh in the background. Default: 30000. */
+  /**
+   * How often to refresh the server list, in milliseconds. Refreshes run in the background and are triggered by calls,
+   * so an idle client makes none. Default: 30000.
+   */
   readonly refreshMs?: number
-  /** Resolves SRV records instead of the system's resolver. */
+  /** A custom SRV resolver. Default: `resolveSrv` from `node:dns`. */
   readonly resolveSrv?: ResolveSrv
 }
 

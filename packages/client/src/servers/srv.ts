@@ -7,7 +7,10 @@ export interface SrvRecord {
   readonly weight: number
 }
 
-/** Looks up the SRV records of a name; none: an empty list, or an error as `node:dns` has it. */
+/**
+ * Looks up the SRV records of a name. If there are none, it resolves with an empty array, or rejects with the code
+ * ENOTFOUND or ENODATA as `node:dns` does.
+ */
 export type ResolveSrv = (name: string) => Promise<readonly SrvRecord[]>
 
 /** A server as it was found. */

@@ -7,16 +7,16 @@ import { checkNames } from '../optionNames.js'
 import type { DiscoveryOptions } from './discovery.js'
 
 /**
- * Which of the connected, healthy servers gets a call that any server can answer. `roundRobin`: each in turn. `leastLatency`:
- * the one that recently answered such calls fastest; occasionally another, to measure it again. `srvWeights`: by the weights in
- * the SRV records found through `discovery.srv`.
+ * How to choose among the connected, healthy servers for a call that any of them can handle. `roundRobin`: each in
+ * turn. `random`: one at random. `leastLatency`: the one that has recently responded fastest, and occasionally another
+ * to measure it again. `srvWeights`: according to the weights of the SRV records found through `discovery.srv`.
  */
 export type Strategy = 'roundRobin' | 'random' | 'leastLatency' | 'srvWeights' | WeightedStrategy
 
 export interface WeightedStrategy {
   /**
-   * Weight by endpoint, written as in `endpoints`. A server with weight 2 gets twice as many calls as one with weight 1, the default.
-   * A server with weight 0 gets calls only if no other is reachable.
+   * The weight of each endpoint, keyed as in `endpoints`. A server with weight 2 gets twice as many calls as one with
+   * the default weight of 1. A server with weight 0 gets calls only if no other is reachable.
    */
   readonly weights: Readonly<Record<string, number>>
 }
