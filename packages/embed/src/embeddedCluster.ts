@@ -5,18 +5,21 @@ import { configOf, EmbeddedNode, temporaryFolder, type Flags } from './embeddedN
 import { MemoryNetwork } from './memoryNetwork.js'
 
 export interface ClusterOptions {
-  /** 3. */
+  /** Number of nodes. Default: 3. */
   readonly nodes?: number
-  /** Where each node has a folder. Without it: in a temporary one, which goes when the cluster is closed. */
+  /**
+   * The directory in which each node gets its own data directory. Default: a temporary directory that is deleted when
+   * the cluster is closed.
+   */
   readonly directory?: string
-  /** For every node; see NodeOptions. */
+  /** Server flags, applied to every node; see NodeOptions. */
   readonly flags?: Flags
   readonly logger?: Logger
 }
 
-/** Several nodes in this process: for tests of what happens when one of them goes. */
+/** A cluster of nodes in this process, for testing how a program behaves when a node goes down. */
 export class EmbeddedCluster {
-  /** Those that run. */
+  /** All nodes, including any that have been closed. `restart` replaces a node at the same index. */
   readonly nodes: EmbeddedNode[]
   readonly #starts: readonly (() => Promise<EmbeddedNode>)[]
   readonly #temporary: string | null
@@ -32,12 +35,15 @@ export class EmbeddedCluster {
     this.#temporary = temporary
   }
 
-  /** Of one of the nodes; each answers for all of them. */
+  /** The client of the first node. It can access all data in the cluster, but is closed along with that node. */
   get db(): EmbeddedNode['db'] {
     return this.nodes[0]!.db
   }
 
-  /** Starts a node that was closed, with the data that it had. */
+  /**
+   * Restarts the node at index `at` with its existing data, closing it first if it is running. Resolves with a new
+   * node, which has a new `db`.
+   */
   async restart(at: number): Promise<EmbeddedNode> {
     const start = this.#starts[at]
     if (start === undefined) throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `there is no node ${at}`)
@@ -47,6 +53,7 @@ export class EmbeddedCluster {
     return node
   }
 
+  /** Closes all nodes, and deletes the directory if it is temporary. */
   async close(): Promise<void> {
     await Promise.all(this.nodes.map(node => node.close()))
     if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
@@ -57,6 +64,10 @@ export class EmbeddedCluster {
   }
 }
 
+/**
+ * Starts a cluster in this process. Its nodes communicate in memory. If any node fails to start, closes the others and
+ * rejects.
+ */
 export async function startCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
   const { nodes: count = 3, flags = {}, logger } = options
   const network = new MemoryNetwork()

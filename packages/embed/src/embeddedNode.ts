@@ -14,23 +14,29 @@ import {
 } from '@kvorum/server'
 import { MemoryNetwork } from './memoryNetwork.js'
 
-/** Flags of `kvorum server` by their names, without the dashes. */
+/** Flags of `kvorum server`, keyed by name without the leading dashes. */
 export type Flags = Readonly<Record<string, string | number | boolean>>
 
 export interface NodeOptions {
-  /** Where the data is kept; the same as the flag `data-dir`. Without it: in a temporary folder, which goes when the node is closed. */
+  /**
+   * The data directory; same as the `data-dir` flag. If neither is set and there is no `config-file`, the node uses a
+   * temporary directory that is deleted when it is closed.
+   */
   readonly dataDir?: string
-  /** Everything that a server can be told. It listens nowhere unless `listen-client-urls` says so. */
+  /** Any flags of `kvorum server`. The node opens no ports unless a flag such as `listen-client-urls` is set. */
   readonly flags?: Flags
-  /** Silent by default; pino's fits. */
+  /** Compatible with pino. Default: nothing is logged. */
   readonly logger?: Logger
 }
 
-/** A server in this process. Whatever happens to it, the process goes on. */
+/** A server that runs in this process. If it fails, the process keeps running; see `closed`. */
 export class EmbeddedNode {
-  /** A client of it, without a connection. */
+  /** A client that calls this node directly, without a network connection. */
   readonly db: KvorumClient
-  /** Resolves when the node is closed; rejects when it cannot go on, with the reason. What is on disk stays there. */
+  /**
+   * Resolves when the node has been closed. Rejects with ERR_KV_NODE_FAILED if the node stops because of a fatal error.
+   * Its data stays on disk, unless the directory is temporary.
+   */
   readonly closed: Promise<void>
   readonly #config: ServerConfig
   readonly #logger: ServerLogger
@@ -66,7 +72,7 @@ export class EmbeddedNode {
     this.closed.catch(() => undefined)
   }
 
-  /** Where clients outside are answered, if `listen-client-urls` was given. */
+  /** The addresses (host:port) on which the node accepts clients. Empty unless `listen-client-urls` is set. */
   get addresses(): readonly string[] {
     return (this.#running?.addresses ?? []).map(({ address, port }) => `${address}:${port}`)
   }
@@ -98,7 +104,10 @@ export class EmbeddedNode {
     this.#running = await this.#server
   }
 
-  /** Finishes what is under way. */
+  /**
+   * Closes `db`, which rejects its pending calls, then shuts the server down and deletes the data directory if it is
+   * temporary.
+   */
   close(): Promise<void> {
     return (this.#ending ??= this.#close())
   }
@@ -170,7 +179,10 @@ export function configOf(flags: Flags): ServerConfig {
   }
 }
 
-/** A node that is a cluster of its own, as `kvorum server` would be. */
+/**
+ * Starts a node in this process. Like `kvorum server`, it forms a single-member cluster by default. Rejects with
+ * ERR_KV_INVALID_ARGUMENT if the flags are invalid.
+ */
 export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode> {
   const { flags = {}, logger, dataDir } = options
   const config = configOf({ ...flags, ...(dataDir === undefined ? {} : { 'data-dir': dataDir }) })

@@ -1,5 +1,5 @@
 /**
- * kvorum inside a program's own process.
+ * Runs kvorum inside your own process.
  *
  *   startNode -> EmbeddedNode --db--> calls -> server -> node
  */

@@ -2,17 +2,29 @@ import { CALM_LINK, SECOND, type Micros, type Random } from '@kvorum/sim'
 import type { Cluster } from './cluster.js'
 import type { Faults } from './faults.js'
 
-/** What the seed does to a simulation by itself. Seconds are those of the simulation; 0, or none: never. */
+/**
+ * Random faults, derived from the seed. Times are in simulated seconds. A fault that is omitted or set to 0 never
+ * occurs. In a cluster of three or more servers, these faults affect only a minority at any one time.
+ */
 export interface DrawnFaults {
-  /** A server crashes about this often, half of the times with the power, so that its disk loses what was not synced. */
+  /**
+   * Average seconds between crashes. Half of them are power losses, in which the disk loses writes that were not
+   * synced.
+   */
   readonly crashEvery?: number
-  /** A server is cut off about this often, from the others alone or from clients, too. */
+  /**
+   * Average seconds between network partitions. Each cuts one server off from the others, and half of the time from
+   * clients too.
+   */
   readonly isolateEvery?: number
-  /** A server stands still about this often. */
+  /** Average seconds between pauses of a server. */
   readonly pauseEvery?: number
-  /** Seconds that each of these lasts at most. 10. */
+  /** Maximum duration of a crash, partition or pause, in seconds. Default: 10. */
   readonly lastsMax?: number
-  /** Chance of each call of a client that its connection breaks, before the server has seen it or after. */
+  /**
+   * The probability, from 0 to 1, that a client call loses its connection, either before or after the server receives
+   * it.
+   */
   readonly lossChance?: number
 }
 

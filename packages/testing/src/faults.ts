@@ -5,9 +5,15 @@ import type { History } from './history.js'
 import type { Machine } from './machine.js'
 import type { RoadState } from './road.js'
 
-/** What happens to the servers of a simulation when a test says so. Servers go by their names, `node-1` and so on. */
+/**
+ * Injects faults into a simulation. Servers are identified by name: `node-1`, `node-2` and so on. An unknown name
+ * throws ERR_KV_INVALID_ARGUMENT.
+ */
 export class Faults {
-  /** Chance of each call of a client that its connection breaks, before the server has seen it or after. */
+  /**
+   * The probability, from 0 to 1, that a client call loses its connection, either before or after the server receives
+   * it.
+   */
   get lossChance(): number {
     return this.#roads.lossChance
   }
@@ -29,30 +35,39 @@ export class Faults {
     this.#stopDrawn = stopDrawn
   }
 
-  /** All servers, whether they run or not. */
+  /** The names of all servers, including those that are down. */
   get nodes(): readonly string[] {
     return this.#cluster.machines.map(({ name }) => name)
   }
 
-  /** Null: nobody leads now. */
+  /**
+   * The name of a server that considers itself the leader, or null if none does. During a partition, this may be a
+   * leader that has already been replaced.
+   */
   get leader(): string | null {
     return this.#cluster.leader?.name ?? null
   }
 
-  /** Ends a process at once; with `powerLoss` the disk keeps only what was synced. `start` brings it back. */
+  /**
+   * Kills a server immediately. With `powerLoss`, its disk also loses writes that were not synced. Use `start` to
+   * restart it.
+   */
   crash(node: string, options: { readonly powerLoss?: boolean } = {}): void {
     const { powerLoss = false } = options
     this.#history.add(`${node} ${powerLoss ? 'loses power' : 'crashes'}`)
     this.#find(node).crash(powerLoss)
   }
 
-  /** Nothing happens to one that runs. */
+  /** Restarts a crashed server. Has no effect if it is running. */
   start(node: string): void {
     this.#history.add(`${node} starts`)
     this.#find(node).start()
   }
 
-  /** Nobody reaches it, and it reaches nobody. With `clients`, those still do: a leader may not know that it is none any more. */
+  /**
+   * Cuts a server off from the other servers and from clients. With `clients: true`, clients can still reach it, so
+   * they may talk to a leader that does not know it has been replaced.
+   */
   isolate(node: string, options: { readonly clients?: boolean } = {}): void {
     const machine = this.#find(node)
     this.#history.add(`${node} is cut off`)
@@ -60,7 +75,7 @@ export class Faults {
     if (options.clients !== true) machine.isolate()
   }
 
-  /** Takes `isolate` back. */
+  /** Undoes `isolate`. */
   reconnect(node: string): void {
     const machine = this.#find(node)
     this.#history.add(`${node} is connected again`)
@@ -68,18 +83,24 @@ export class Faults {
     this.#cluster.network.unblock(this.#cutsAround(machine))
   }
 
-  /** The process stands still, as under a long collection of garbage, and knows nothing of it after `resume`. */
+  /**
+   * Freezes a server until `resume`, like a long garbage collection pause. The server is not told that it was paused.
+   */
   pause(node: string): void {
     this.#history.add(`${node} stands still`)
     this.#find(node).node.pause()
   }
 
+  /** Undoes `pause`. */
   resume(node: string): void {
     this.#history.add(`${node} goes on`)
     this.#find(node).node.resume()
   }
 
-  /** Ends all faults, those that the seed draws, too: every server runs, and connections hold. */
+  /**
+   * Ends all faults and stops injecting random ones: every server is running and reachable again, and no calls are
+   * lost.
+   */
   heal(): void {
     this.#history.add('all faults end')
     this.#stopDrawn()

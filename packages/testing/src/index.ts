@@ -1,5 +1,5 @@
 /**
- * A program's own tests, in a simulation: its calls, the clock and the faults come from a seed.
+ * Runs your tests against a simulated cluster. A seed determines the timing of calls, the clock and the faults.
  *
  *   simulate --> body(db, clock, faults, random) --calls--> Road --> Machine: edge --> simulated node
  *       \--------- steps of the schedule, between which promises run until they all wait ---------/

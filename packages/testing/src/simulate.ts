@@ -7,47 +7,56 @@ import type { SimulatedClock } from './simulatedClock.js'
 import { World } from './world.js'
 
 export interface SimulationOptions {
-  /** A whole number from 0 on. Without it one is drawn, which a failure names. */
+  /** A non-negative integer. Default: a random seed, which is included in the error message if the test fails. */
   readonly seed?: number
-  /** Servers, 1 to 9. 3. */
+  /** Number of servers, from 1 to 9. Default: 3. */
   readonly nodes?: number
-  /** What the seed does to them; `true`: some of everything. Without it, only what the test does. */
+  /**
+   * Random faults to inject, derived from the seed. `true` enables a mix of all kinds. Default: none, apart from those
+   * that the test injects itself.
+   */
   readonly faults?: boolean | DrawnFaults
-  /** Seconds of its own time after which a simulation counts as stuck. 600. */
+  /** Simulated seconds after which the test is considered stuck, and fails. Default: 600. */
   readonly secondsMax?: number
 }
 
-/** What a test has of its simulation. */
+/** The argument that `simulate` passes to the test function. */
 export interface Simulation {
-  /** A client of the cluster. */
+  /** A client connected to the simulated cluster. */
   readonly db: KvorumClient
   readonly clock: SimulatedClock
   readonly faults: Faults
-  /** In [0, 1), from the seed. */
+  /** Returns a random number in [0, 1), derived from the seed. Use it instead of `Math.random`. */
   readonly random: () => number
-  /** Another client, as of another process. All are closed at the end. */
+  /** Creates another client, to act as a separate process. All clients are closed when the test ends. */
   readonly connect: (
     options?: Omit<ConnectOptions, 'endpoints' | 'clock' | 'tls' | 'channelOptions'>,
   ) => KvorumClient
 }
 
+/** The result of a successful simulation. */
 export interface Run<Value> {
   readonly seed: number
-  /** What the test has returned. */
+  /** The value that the test function returned. */
   readonly value: Value
-  /** That have passed in the simulation. */
+  /** Simulated seconds that elapsed. */
   readonly seconds: number
-  /** Every call that ended and every fault, with its time; of very long runs the end. The same for the same seed. */
+  /**
+   * A timestamped line for every completed call and every fault. Very long runs keep only the most recent lines. The
+   * same seed produces the same history.
+   */
   readonly history: readonly string[]
-  /** A hash of everything that happened, in the servers, too. */
+  /** A hash of everything that happened, including inside the servers. */
   readonly trace: string
 }
 
 /**
- * Runs `test` against a cluster in this process, in a time of its own: that stands still while anybody has something to do, and
- * jumps ahead when all wait. The same seed gives the same run. Where the test fails, the error is its own, and names the seed.
+ * Runs `test` against a simulated cluster in this process. Simulated time stands still while any code is ready to run,
+ * and jumps ahead when everything is waiting. The same seed produces the same run. If the test fails, `simulate`
+ * rejects with the test's error, with the seed and the most recent events appended to its message.
  *
- * Not under the seed's control: timers that are not the clock's, files, sockets, and threads, passwords among them.
+ * The seed does not control real timers, files, sockets or threads. This includes password hashing, which runs in
+ * threads.
  */
 export async function simulate<Value>(
   options: SimulationOptions,

@@ -1,12 +1,15 @@
 import { sleep, type Clock } from '@kvorum/client'
 import { MILLISECOND, type Micros, type Schedule } from '@kvorum/sim'
 
-/** What clocks on walls show when a simulation begins: 14 November 2023. */
+/** The wall-clock time at which every simulation starts: 14 November 2023. */
 export const BEGINNING_MS = 1_700_000_000_000
 
-/** The time of a simulation, which stands still while anybody has something to do, and jumps ahead when all wait. */
+/**
+ * The clock of a simulation. It stands still while any code is ready to run, and jumps ahead when everything is
+ * waiting.
+ */
 export class SimulatedClock implements Clock {
-  /** In [0, 1), from the seed. */
+  /** Returns a random number in [0, 1), derived from the seed. */
   readonly random: () => number
   readonly #schedule: Schedule
   /** What is due at one moment comes in the order in which it was asked for, as with timers of Node.js. */
@@ -23,12 +26,15 @@ export class SimulatedClock implements Clock {
     return this.#schedule.now / MILLISECOND
   }
 
-  /** In place of `new Date()`. */
+  /** Returns the simulated date and time. Use it instead of `new Date()`. */
   date(): Date {
     return new Date(BEGINNING_MS + this.now())
   }
 
-  /** In place of `setTimeout`: calls back once after `ms`; the result cancels. */
+  /**
+   * Calls `callback` once after `ms` simulated milliseconds, and returns a function that cancels the timer. Use it
+   * instead of `setTimeout`.
+   */
   timer(ms: number, callback: () => void): () => void {
     const time = this.#schedule.now + Math.max(1, Math.round(ms * MILLISECOND))
     const due = this.#due.get(time) ?? this.#begin(time)
@@ -37,7 +43,7 @@ export class SimulatedClock implements Clock {
     return () => due.delete(act)
   }
 
-  /** Resolves after `ms`, or rejects with the signal's reason. */
+  /** Resolves after `ms` simulated milliseconds. Rejects with the signal's reason if it is aborted first. */
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
     return sleep(this, ms, signal)
   }
