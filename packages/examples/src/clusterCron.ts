@@ -2,41 +2,41 @@ import { Cron } from 'croner'
 import { KvorumError, type Keyspace, type Leadership } from 'kvorum'
 import { repeated } from './repeated.js'
 
-/** One time at which the job is due. */
+/** One scheduled run of the job. */
 export interface Due {
   readonly time: Date
-  /** Aborted when another process may have the job: stop then. */
+  /** Aborted when another process may have taken over, or when the cron is closed. The job should stop then. */
   readonly signal: AbortSignal
-  /** The keys of the cluster, to be written only for as long as this process has the job. */
+  /** A fenced keyspace: writes succeed only while this process is the leader. */
   readonly db: Keyspace
 }
 
 export interface ClusterCronOptions {
-  /** The same in all processes. */
+  /** Identifies the job. Must be the same in all processes. */
   readonly name: string
-  /** As crontab has it, with seconds in front if there are six parts: `0 3 * * *`. */
+  /** A crontab pattern, such as `0 3 * * *`. If it has six fields, the first is seconds. */
   readonly pattern: string
-  /** Whose 3 o'clock, such as `Europe/Berlin`. UTC. */
+  /** The time zone of the pattern, such as `Europe/Berlin`. Default: UTC. */
   readonly timezone?: string
-  /** Seconds after which another process takes over from one that is gone. 10. */
+  /** Seconds until another process takes over if the leader crashes or loses its connection. Default: 10. */
   readonly ttl?: number
   readonly run: (due: Due) => Promise<void>
-  /** The job has failed, or the cluster does not answer. The job is not tried again before its next time. */
+  /** Called when the job throws or a call to the cluster fails. A job that throws is not retried until its next run. */
   readonly failed: (error: unknown) => void
-  /** What clocks on walls show; for tests. */
+  /** Returns the current wall-clock time. For tests. */
   readonly date?: () => Date
 }
 
-/** A clock may be set, and a machine may sleep: so nobody waits for longer without looking. */
+/** The longest wait before checking the time again, since the clock can be changed and the machine can be suspended. */
 const LOOK_MS = 30_000
 const AGAIN_MS = 1_000
 
 /**
- * A job that runs in one of all processes that start it: `await using cron = new ClusterCron(db, options)`.
+ * A cron job that runs in only one of the processes that start it: `await using cron = new ClusterCron(db, options)`.
  *
- * One of them is elected, and waits for the next time after the one that was done last, which is written down. Each time is done
- * once; where its process is lost in the middle, the next one does it again. Of times at which no process ran, the last one is made
- * up for.
+ * The processes elect a leader, which runs the job and records each completed run in the store. If the leader dies
+ * during a run, its successor repeats that run. If runs were missed because no process was up, only the most recent one
+ * is made up.
  */
 export class ClusterCron {
   readonly #db: Keyspace
@@ -54,7 +54,7 @@ export class ClusterCron {
     this.#ended = this.#live()
   }
 
-  /** Waits for a job that is running; its signal is aborted. */
+  /** Stops scheduling runs. If the job is running, aborts its signal and waits for it to finish. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#ended
@@ -77,7 +77,7 @@ export class ClusterCron {
     }
   }
 
-  /** Until another may be elected. */
+  /** Waits to be elected, then runs the job on schedule until leadership is lost or the cron is closed. */
   async #lead(): Promise<void> {
     const { name, ttl = 10 } = this.#options
     const closing = this.#closing.signal
@@ -107,7 +107,7 @@ export class ClusterCron {
     }
   }
 
-  /** Where nothing was done yet, what comes from now on counts. */
+  /** Returns the time of the last completed run. If there is none, the schedule starts now. */
   async #lastDone(leadership: Leadership): Promise<Date> {
     const done = await this.#db.get(this.#doneKey)
     if (done !== null) return new Date(done.text())
@@ -120,7 +120,7 @@ export class ClusterCron {
     await repeated(() => this.#db.fenced(leadership).put(this.#doneKey, time.toISOString()))
   }
 
-  /** After `last`; of several that have passed, the latest. */
+  /** Returns the next scheduled time after `last`, or the most recent one if several have been missed. */
   #next(last: Date): Date {
     const [passed] = this.#cron.previousRuns(1, this.#now())
     if (passed !== undefined && passed > last) return passed
@@ -138,7 +138,7 @@ export class ClusterCron {
     }
   }
 
-  /** Also ends when the signal is aborted. */
+  /** Resolves after `ms`, or as soon as the signal is aborted. */
   #pause(ms: number, signal: AbortSignal): Promise<void> {
     return new Promise(resolve => {
       const end = (): void => {

@@ -3,33 +3,34 @@ import { repeated } from './repeated.js'
 
 interface Shared {
   readonly lease: Promise<Lease>
-  /** By the client's clock: from then on it would end too soon. */
+  /** The time on the client's clock after which the lease would expire too early for a new key. */
   readonly usableUntil: number
 }
 
-/** The servers raise shorter leases. */
+/** The servers round shorter TTLs up to this. */
 const SECONDS_MIN = 2
 
 /**
- * Keys that end by themselves. A lease costs the cluster a write and some memory, so keys that are to last equally long, and are
- * written at about the same time, share one. They go up to a hundredth of their time, and two seconds, late; never early.
+ * Keys that expire automatically. Each lease costs the cluster a write and some memory, so keys with the same TTL that
+ * are written at about the same time share one. A key may expire late, by up to 1% of its TTL plus two seconds, but
+ * never early.
  */
 export class Expiry {
   readonly #db: Keyspace
-  /** By their seconds. */
+  /** Keyed by TTL in seconds. */
   readonly #shared = new Map<number, Shared>()
 
   constructor(db: Keyspace) {
     this.#db = db
   }
 
-  /** Carries out a write, which is to attach its keys to the lease that it is given. */
+  /** Calls `write` with a lease that lasts at least `ms` milliseconds. `write` should attach its keys to that lease. */
   async write<Result>(ms: number, write: (lease: Lease) => Promise<Result>): Promise<Result> {
     try {
       return await write(await this.#lease(ms))
     } catch (error) {
       if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_LEASE_NOT_FOUND') throw error
-      // This process, or its clock, stood still for long.
+      // The lease has already expired, so this process or its clock must have been paused. Retry with a new one.
       this.#shared.clear()
       return await write(await this.#lease(ms))
     }
@@ -51,7 +52,7 @@ export class Expiry {
   }
 
   async #grant(seconds: number): Promise<Lease> {
-    // One whose answer got lost ends by itself, too.
+    // Safe to retry: a lease whose response was lost simply expires.
     const lease = await repeated(() => this.#db.lease(seconds))
     lease.release()
     return lease

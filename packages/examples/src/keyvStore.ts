@@ -5,32 +5,35 @@ import { Expiry } from './expiry.js'
 import { repeated } from './repeated.js'
 
 export interface KeyvStoreOptions {
-  /** Below `<name>/` lie all keys of the store, and nothing else should. 'keyv'. */
+  /** All keys are stored under `<name>/`, which should not be used for anything else. Default: 'keyv'. */
   readonly name?: string
 }
 
-/** What Keyv sets. */
+/** An entry as Keyv passes it to `setMany`. */
 interface Item {
   readonly key: string
   readonly value: string
-  /** Milliseconds; none: for ever. */
+  /** In milliseconds. If omitted, the entry never expires. */
   readonly ttl?: number
 }
 
-/** What a transaction may have, where the servers' flags say nothing else. */
+/** Limits for one transaction, chosen to fit the servers' default settings. */
 const OPERATIONS_MAX = 128
 const BYTES_MAX = 2 ** 20
 
 /**
- * Keyv's values in kvorum: `new Keyv({ store: new KeyvStore(db), namespace: 'prices' })`, with Keyv 5 or 6.
+ * A storage adapter for Keyv 5 and 6: `new Keyv({ store: new KeyvStore(db), namespace: 'prices' })`.
  *
- * Keyv puts its namespace and a colon before each key, so clearing the namespace `a` also clears `a:b`. It looks itself whether a
- * value has expired, to the millisecond; the servers take it away a little later.
+ * Keyv prefixes each key with its namespace and a colon, so clearing the namespace `a` also clears `a:b`. Keyv checks
+ * expiry itself, to the millisecond; the servers delete an expired value a little later.
  */
 export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
-  /** Keyv goes through the keys of stores whose dialect it knows. */
+  /** Keyv only iterates over stores whose dialect it recognizes. */
   readonly opts = { dialect: 'etcd', url: '' }
-  /** Set by Keyv 5. It is not there before: Keyv 6 would take that for a promise to put it before the keys. */
+  /**
+   * Set by Keyv 5. Only declared here: if the property existed, Keyv 6 would expect the store to prefix the keys
+   * itself.
+   */
   declare namespace?: string | undefined
   readonly #db: Keyspace
   readonly #expiry: Expiry
@@ -58,7 +61,7 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   }
 
   async setMany(given: readonly Item[]): Promise<void> {
-    // Of one key that is set twice the last value counts; a transaction refuses to write it twice.
+    // A transaction cannot write the same key twice, so keep only the last value for each key.
     const items = [...new Map(given.map(item => [item.key, item])).values()]
     for (const ttl of new Set(items.map(item => item.ttl))) {
       const equal = items.filter(item => item.ttl === ttl)
@@ -94,14 +97,14 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
     for await (const entry of this.#db.entries(this.#keysOf(namespace))) yield [entry.name, entry.text()]
   }
 
-  /** The client is whoever made it to close. */
+  /** Does nothing: the caller owns the client and is responsible for closing it. */
   async disconnect(): Promise<void> {}
 
   #keysOf(namespace: string | undefined): { readonly prefix: string } | { readonly all: true } {
     return namespace === undefined || namespace === '' ? { all: true } : { prefix: `${namespace}:` }
   }
 
-  /** In as few transactions as it takes. */
+  /** Runs one operation per item, in as few transactions as possible. */
   async #inTurn<Each>(
     items: readonly Each[],
     operation: (item: Each) => Operation,

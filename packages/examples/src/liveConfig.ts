@@ -2,25 +2,34 @@ import { EventEmitter } from 'node:events'
 import { KvorumError, sleep, type Entry, type Keyspace } from 'kvorum'
 
 export interface LiveConfigOptions<Config> {
-  /** Whose value is the configuration, in JSON. */
+  /** The key that holds the configuration, as JSON. */
   readonly key: string
-  /** Makes a configuration of what was stored, or throws: `schema.parse` of a schema library does. */
+  /**
+   * Validates the parsed JSON and returns the configuration, or throws. A schema library's `schema.parse` works well.
+   */
   readonly parse: (stored: unknown) => Config
-  /** What counts where there is no key, and until the cluster answers. Without it `open` waits for a first one. */
+  /**
+   * Used until the cluster responds, and whenever the key does not exist. Without a fallback, `open` reads the key
+   * first.
+   */
   readonly fallback?: Config
 }
 
 export interface LiveConfigEvents<Config> {
   change: [now: Config, before: Config | undefined]
-  /** The newest value is no configuration, or the cluster does not answer: the last good one goes on. */
+  /**
+   * The latest value is invalid or missing, or the cluster is unreachable. The last valid configuration stays in
+   * effect.
+   */
   problem: [error: unknown]
 }
 
 const AGAIN_MS = 1_000
 
 /**
- * Configuration that reloads itself: read `config.current` where you need it, and listen to `change` where something has to be done.
- * A value that is wrong changes nothing, and neither does a cluster that is away.
+ * Configuration that reloads automatically. Read `config.current` wherever you need it, and listen for `change` to
+ * react to updates. If a new value is invalid or the cluster is unreachable, the last valid configuration stays in
+ * effect.
  */
 export class LiveConfig<Config> extends EventEmitter<LiveConfigEvents<Config>> {
   readonly #db: Keyspace
@@ -37,7 +46,7 @@ export class LiveConfig<Config> extends EventEmitter<LiveConfigEvents<Config>> {
     this.#current = options.fallback === undefined ? null : { config: options.fallback }
   }
 
-  /** Rejects where nothing can be had that counts: no value, a wrong one, or no answer, and no fallback. */
+  /** Without a fallback, rejects if the key is missing, its value is invalid, or the cluster is unreachable. */
   static async open<Config>(db: Keyspace, options: LiveConfigOptions<Config>): Promise<LiveConfig<Config>> {
     const live = new LiveConfig(db, options)
     if (live.#current === null) {
@@ -50,7 +59,7 @@ export class LiveConfig<Config> extends EventEmitter<LiveConfigEvents<Config>> {
     return live
   }
 
-  /** As a whole: take what belongs together from one reading. */
+  /** The current configuration. It is replaced as a whole, so read it once when you need several related settings. */
   get current(): Config {
     return this.#current!.config
   }
@@ -78,7 +87,7 @@ export class LiveConfig<Config> extends EventEmitter<LiveConfigEvents<Config>> {
     }
   }
 
-  /** Undefined: the key was deleted, or never there. */
+  /** `entry` is undefined if the key was deleted or never existed. */
   #take(entry: Entry | undefined): void {
     const { parse, fallback } = this.#options
     if (entry === undefined) {

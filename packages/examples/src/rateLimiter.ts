@@ -1,37 +1,37 @@
 import { compare, op, type Keyspace } from 'kvorum'
 
 export interface RateLimiterOptions {
-  /** Below `<name>/` lie the counts. 'rates'. */
+  /** The counters are stored under `<name>/`. Default: 'rates'. */
   readonly name?: string
-  /** So many in each window. */
+  /** Maximum number of requests per client in each window. */
   readonly limit: number
-  /** Whole seconds, 2 at least. A window begins with the first request in it. */
+  /** The length of a window in whole seconds, at least 2. A window starts with its first request. */
   readonly windowSeconds: number
 }
 
 export interface Verdict {
   readonly allowed: boolean
-  /** How many more are allowed in this window. */
+  /** Number of requests left in this window. */
   readonly remaining: number
-  /** Of one that was refused: when it is worth another try. 0 where it was allowed. */
+  /** Seconds to wait before retrying a denied request; 0 if the request was allowed. */
   readonly retryAfterSeconds: number
 }
 
-/** Clients that are known to be over their limit; beyond that the servers are asked again. */
+/** Maximum number of over-limit clients to cache. Evicted clients are checked against the servers again. */
 const REFUSED_MAX = 10_000
 
 /**
- * Counts for all processes together how often each client asks: `(await limiter.take(request.ip)).allowed`.
+ * A fixed-window rate limiter shared by all processes: `(await limiter.take(request.ip)).allowed`.
  *
- * A count is the version of a key, so that two who ask at once need not wait for each other, and its window is the key's lease, so
- * that no clock but the servers' counts. Who is over the limit is refused here, without a word to the servers, until the window ends.
- * Around the end of a window, twice the limit may pass.
+ * Each counter is the version of a key, so concurrent requests never conflict. Its window is the key's lease, so only
+ * the servers' clocks matter. A client that is over the limit is denied locally, without calling the servers, until the
+ * window ends. Up to twice the limit can get through around the boundary between two windows.
  */
 export class RateLimiter {
   readonly #db: Keyspace
   readonly #limit: number
   readonly #windowSeconds: number
-  /** Until when, by the client's clock. */
+  /** When each over-limit client's window ends, according to `db.clock`. */
   readonly #refused = new Map<string, number>()
 
   constructor(db: Keyspace, options: RateLimiterOptions) {
@@ -44,7 +44,9 @@ export class RateLimiter {
     this.#windowSeconds = windowSeconds
   }
 
-  /** Rejects where the cluster does not answer: whether a request may pass then is yours to say. */
+  /**
+   * Counts one request. Rejects if the cluster is unreachable; the caller decides whether to let the request through.
+   */
   async take(client: string): Promise<Verdict> {
     const known = this.#secondsRefused(client)
     if (known > 0) return refusal(known)
@@ -56,7 +58,7 @@ export class RateLimiter {
     return refusal(seconds)
   }
 
-  /** Null: there is no window. */
+  /** Increments the counter. Returns null if the client has no open window. */
   async #countOn(client: string): Promise<{ readonly count: number; readonly lease: bigint } | null> {
     const key = `/${client}`
     const { succeeded, results } = await this.#db
@@ -72,7 +74,7 @@ export class RateLimiter {
   async #begin(client: string): Promise<{ readonly count: number; readonly lease: bigint }> {
     const key = `/${client}`
     const lease = await this.#db.lease(this.#windowSeconds)
-    // The window is to end.
+    // Do not renew the lease: the window ends when it expires.
     lease.release()
     const { succeeded } = await this.#db
       .txn()
@@ -80,7 +82,7 @@ export class RateLimiter {
       .do(op.put(key, '', { lease }))
       .commit()
     if (succeeded) return { count: 1, lease: lease.id }
-    // Somebody else began it at the same time.
+    // A concurrent request opened the window first.
     await lease.revoke()
     return (await this.#countOn(client)) ?? this.#begin(client)
   }

@@ -1,11 +1,12 @@
 import { KvorumError } from 'kvorum'
 
-/** While a leader is replaced, or a link breaks, a few answers may get lost in a row. */
+/** Several responses in a row can be lost during a leader change or a network failure. */
 const ATTEMPTS_MAX = 5
 
 /**
- * For writes that do no harm when they are carried out twice, such as that of a value that does not depend on the one before. The
- * client repeats no write that may have been carried out: it cannot know this.
+ * Retries a write that may already have been applied. Use it only for idempotent writes, such as setting a value that
+ * does not depend on the previous one. The client cannot tell whether a write is idempotent, so it retries only when
+ * there is no risk of applying it twice.
  */
 export async function repeated<Result>(write: () => Promise<Result>): Promise<Result> {
   for (let attempt = 1; ; attempt++) {

@@ -1,20 +1,20 @@
 import { KvorumError, sleep, type Instance, type Keyspace } from 'kvorum'
 
 export interface ServiceBalancerOptions {
-  /** As the servers have registered: `db.register(service, { address })`. */
+  /** The service name that the servers registered with: `db.register(service, { address })`. */
   readonly service: string
-  /** How long a server is left alone that has failed, if there are others. 5000. */
+  /** How long a server that has failed is tried only as a last resort, in milliseconds. Default: 5000. */
   readonly avoidMs?: number
-  /** Servers that one call tries at most. 3. */
+  /** Maximum number of servers to try per call. Default: 3. */
   readonly attemptsMax?: number
-  /** The cluster does not answer: the servers that were known go on being used. */
+  /** Called when the server list cannot be updated. The last known servers stay in use. */
   readonly problem?: (error: unknown) => void
 }
 
 const AGAIN_MS = 1_000
 
 /**
- * Calls the servers of a service in turn, as they come and go:
+ * Balances calls round-robin across the servers of a service, keeping up as they register and leave:
  *
  *     await using billing = await ServiceBalancer.open(db, { service: 'billing' })
  *     const answer = await billing.call(({ address }) => fetch(`http://${address}/invoices`))
@@ -24,7 +24,7 @@ export class ServiceBalancer {
   readonly #options: ServiceBalancerOptions
   readonly #closing = new AbortController()
   #instances: readonly Instance[] = []
-  /** Until when, by their addresses. */
+  /** Maps the address of a failed server to the time until which it is avoided. */
   readonly #avoided = new Map<string, number>()
   #turn = 0
   #ended: Promise<void> = Promise.resolve()
@@ -34,7 +34,7 @@ export class ServiceBalancer {
     this.#options = options
   }
 
-  /** Resolves when the servers are known, though there may be none. */
+  /** Resolves once the server list has been loaded, even if it is empty. */
   static async open(db: Keyspace, options: ServiceBalancerOptions): Promise<ServiceBalancer> {
     const balancer = new ServiceBalancer(db, options)
     await new Promise<void>(known => {
@@ -48,8 +48,9 @@ export class ServiceBalancer {
   }
 
   /**
-   * Gives `ask` one server after another until it answers. Whatever it rejects with counts as the server's failure, and it may be
-   * asked again: so let it reject only where that does no harm, such as for a connection that did not come about.
+   * Calls `ask` with one server after another until it resolves, and rejects with an AggregateError if all attempts
+   * fail. Any rejection counts as a server failure and causes a retry, so `ask` should reject only when retrying is
+   * safe, such as when it could not connect.
    */
   async call<Answer>(ask: (instance: Instance) => Promise<Answer>): Promise<Answer> {
     const { service, attemptsMax = 3, avoidMs = 5_000 } = this.#options
@@ -77,7 +78,7 @@ export class ServiceBalancer {
     return this.close()
   }
 
-  /** Each has its turn; those that have failed lately come last. */
+  /** Returns the servers in round-robin order, with those that failed recently at the end. */
   #inTurn(): Instance[] {
     const now = this.#db.clock.now()
     const first = this.#turn++ % Math.max(1, this.#instances.length)

@@ -5,27 +5,27 @@ import { Expiry } from './expiry.js'
 import { repeated } from './repeated.js'
 
 export interface SessionStoreOptions {
-  /** Below `<name>/` lie the sessions. 'sessions'. */
+  /** Sessions are stored under `<name>/`. Default: 'sessions'. */
   readonly name?: string
-  /** How long a session lasts whose cookie does not say it. A day. */
+  /** The lifetime of a session whose cookie has no expiry date, in milliseconds. Default: one day. */
   readonly ttlMs?: number
 }
 
 type Done = (error?: unknown) => void
 
 const DAY_MS = 86_400_000
-/** No request takes longer than this to answer. */
+/** How long to remember a destroyed session. Must be longer than any request can take. */
 const REQUEST_MS = 600_000
 
 /**
- * Sessions that all servers of a site share: `app.register(session, { store: new SessionStore(db), ... })`. It has the methods
- * that express-session asks for, too.
+ * A session store shared by all servers of a site: `app.register(session, { store: new SessionStore(db), ... })`. It
+ * also implements the methods that express-session requires.
  *
- *     <name>/live/<id>      the session; goes when its cookie has expired
- *     <name>/ended/<id>     it was destroyed a short time ago
+ *     <name>/live/<id>      the session; deleted after its cookie expires
+ *     <name>/ended/<id>     marks a session that was recently destroyed
  *
- * A request that was under way when its user logged out would save the session again, and log them in: so a destroyed session stays
- * destroyed.
+ * Without the marker, a request that was in flight when its user logged out could save the session again and log them
+ * back in.
  */
 export class SessionStore implements FastifyStore {
   readonly #db: Keyspace
@@ -72,7 +72,9 @@ export class SessionStore implements FastifyStore {
       .then(() => done(), done)
   }
 
-  /** The cookie's time is that of the server that made it, and so is this one's: what counts is what is left. */
+  /**
+   * Returns the time left until the cookie expires. A lease takes a duration, so the cluster's clocks do not matter.
+   */
   #ttlOf({ cookie }: Session): number {
     const { expires } = cookie
     return expires == null ? this.#ttlMs : Math.max(0, new Date(expires).getTime() - Date.now())

@@ -10,9 +10,10 @@ export interface ToKafkaOptions {
 }
 
 /**
- * Sends every change below a prefix to a topic of Kafka, in order, at least once. Run it in several processes: one of them sends,
- * and another goes on where it was if it is gone. A deleted key is a message without a value, as compacted topics want it.
- * If kvorum compacts changes before they are sent, all keys are sent again, but the topic misses the deletes of that time.
+ * Sends every change under a prefix to a Kafka topic, in order and at least once. Run it in several processes: one
+ * sends, and if it dies, another resumes where it left off. A delete becomes a message without a value (a tombstone),
+ * as compacted topics expect. If kvorum compacts changes before they are sent, all keys are sent again, but the deletes
+ * from that period never reach the topic.
  *
  *     const producer = new Kafka({ brokers: ['localhost:9092'] }).producer({ idempotent: true })
  *     await producer.connect()
