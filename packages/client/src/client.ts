@@ -83,7 +83,7 @@ export class KvorumClient extends Keyspace {
   ): Promise<Member> {
     const request = { peerURLs: urlsOf(peerUrls), isLearner: options.learner ?? false }
     const message = await this.#call('addMember', METHODS.memberAdd, request, 'write', options)
-    if (message.member === null) throw invalid('the answer names no member')
+    if (message.member === null) throw invalid('the response does not include the new member')
     return memberOf(message.member)
   }
 

@@ -22,7 +22,7 @@ export const text: Codec<string> = { encode: value => value, decode: fromUtf8 }
 export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> => ({
   encode: value => {
     const written = JSON.stringify(value) as string | undefined
-    if (written === undefined) throw invalid('the value is nothing that JSON can express')
+    if (written === undefined) throw invalid('the value cannot be serialized as JSON')
     return written
   },
   decode: stored => {

@@ -51,9 +51,9 @@ function secureCredentials(tls: true | TlsOptions): ChannelCredentials {
   const verify = tls.insecureSkipVerify === true ? anybody : {}
   const [ca, key, cert] = [pem(tls.ca), pem(tls.key), pem(tls.cert)]
   if ((key === null) !== (cert === null))
-    throw invalid('the TLS options cannot be used (cert and key belong together: give both)')
+    throw invalid('the TLS options cannot be used (cert and key must be given together)')
   if (ca?.includes('-----BEGIN') === false)
-    throw invalid('the TLS options cannot be used (ca holds no certificate in PEM)')
+    throw invalid('the TLS options cannot be used (ca contains no PEM certificate)')
   try {
     return ca === null
       ? credentials.createSsl(null, key, cert, verify)
@@ -80,7 +80,7 @@ export function tlsOf(endpoint: Address, tls: boolean | TlsOptions | undefined):
   if (scheme === 'https' || scheme === 'unixs') return tls === undefined || tls === false ? true : tls
   if (tls === undefined || tls === false) return false
   const written = scheme === 'unix' ? target : `${scheme}://${target}`
-  throw invalid(`${written} asks for no TLS, but TLS options are given; write ${scheme}s`)
+  throw invalid(`${written} does not use TLS, but TLS options are given; use ${scheme}s`)
 }
 
 export const tlsChannelOptions = (tls: boolean | TlsOptions): ChannelOptions =>

@@ -147,6 +147,6 @@ export function parseEndpoint(text: string): Address {
   const [, scheme, host, port] =
     /^(?:(https?):\/\/)?(\[[\da-fA-F:.]+\]|[^:/?#\s]+)(?::(\d+))?\/?$/.exec(text) ?? []
   if (host === undefined)
-    throw invalid(`'${text}' is not an endpoint; write for example http://127.0.0.1:2379`)
+    throw invalid(`'${text}' is not an endpoint; use a form such as http://127.0.0.1:2379`)
   return { target: `${host}:${port ?? '2379'}`, scheme: (scheme as Address['scheme'] | undefined) ?? null }
 }

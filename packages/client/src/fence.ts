@@ -55,5 +55,5 @@ export function fencedBy(channel: Channel, lock: Fence): Channel {
 const lockLost = ({ key }: Fence): KvorumError =>
   new KvorumError(
     'ERR_KV_LOCK_LOST',
-    `the lock ${Buffer.from(key).toString()} is no longer held, so nothing was written: take it again first`,
+    `the lock ${Buffer.from(key).toString()} is no longer held, so nothing was written: acquire it again first`,
   )

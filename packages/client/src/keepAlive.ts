@@ -53,7 +53,7 @@ export class KeepAlive {
   add(renewal: Renewal): void {
     if (this.#stopped) throw closedError()
     if (this.#entries.size >= LEASES_MAX) {
-      throw new KvorumError('ERR_KV_TOO_MANY_LEASES', `${LEASES_MAX} leases are kept alive`)
+      throw new KvorumError('ERR_KV_TOO_MANY_LEASES', `a client can keep at most ${LEASES_MAX} leases alive`)
     }
     const { heardAt, ttlMs } = renewal
     const entry: Entry = {
@@ -95,7 +95,10 @@ export class KeepAlive {
     const now = this.#transport.settings.clock.now()
     if (now >= entry.heardAt + entry.renewal.ttlMs) {
       const seconds = entry.renewal.ttlMs / 1_000
-      this.#lose(entry, `lease ${entry.renewal.id} was not confirmed for ${seconds} s`)
+      this.#lose(
+        entry,
+        `lease ${entry.renewal.id} could not be renewed for ${seconds} s and may have expired`,
+      )
       return
     }
     if (now >= entry.askAt) this.#ask(entry, now)

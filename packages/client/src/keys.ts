@@ -24,7 +24,8 @@ const HALF = /\p{Surrogate}/u
 /** As bytes of our own, which the caller cannot change any more. `what` begins the sentence of a refusal. */
 export function bytesOf(what: string, given: Bytes): Uint8Array {
   if (typeof given === 'string') {
-    if (HALF.test(given)) throw invalid(`${what} has half of a surrogate pair, which UTF-8 cannot express`)
+    if (HALF.test(given))
+      throw invalid(`${what} contains half of a surrogate pair, which cannot be encoded as UTF-8`)
     return utf8(given)
   }
   if (isUint8Array(given)) return copyBytes(given)
@@ -57,7 +58,7 @@ export function requestKeys(keys: Keys): RequestKeys {
   if (form === 'all' && 'all' in keys && keys.all) return { key: ZERO, range_end: ZERO }
   if (form === 'start' && 'start' in keys) return { key: startOf(keys.start), range_end: ZERO }
   if (form === 'end,start' && 'start' in keys) return between(keys.start, keys.end)
-  throw invalid(`keys cannot be told by { ${form.replaceAll(',', ', ')} }; ${FORMS}`)
+  throw invalid(`keys cannot be selected with { ${form.replaceAll(',', ', ')} }; ${FORMS}`)
 }
 
 const isRow = (keys: object): keys is { readonly key: Bytes } =>
@@ -72,7 +73,7 @@ const ROW_NAMES: ReadonlySet<string> = new Set<keyof Entry>([
 ])
 
 const FORMS =
-  'they are a key, { key }, { prefix }, { start, end }, { start } for all from there on, or { all: true }'
+  'use a key, { key }, { prefix }, { start, end }, { start } for an open-ended range, or { all: true }'
 
 /** Exactly one key. */
 export function point(key: Bytes): RequestKeys {
@@ -91,11 +92,11 @@ const startOf = (start: Bytes): Uint8Array => nonEmpty(bytesOf('the start of a r
 
 function between(start: Bytes, given: Bytes | undefined): RequestKeys {
   if (given === undefined)
-    throw invalid('the end of a range is undefined; leave it out to go on to the last key')
+    throw invalid('the end of a range is undefined; leave it out for an open-ended range')
   const key = startOf(start)
   const end = bytesOf('the end of a range', given)
   // No key is before these two; in a request they would mean all keys from the start on.
   if (end.length === 0 || compareBytes(end, ZERO) === 0)
-    throw invalid('the end of a range is before every key; leave it out to go on to the last key')
+    throw invalid('the end of a range is before every key; leave it out for an open-ended range')
   return { key, range_end: end }
 }

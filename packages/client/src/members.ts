@@ -61,5 +61,5 @@ export const statusOf = (message: pb.StatusResponse): Status => ({
 
 export function urlsOf(peerUrls: readonly string[]): string[] {
   if (Array.isArray(peerUrls) && peerUrls.every(url => typeof url === 'string')) return [...peerUrls]
-  throw invalid('peer URLs must be an array of texts')
+  throw invalid('peer URLs must be an array of strings')
 }

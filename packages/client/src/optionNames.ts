@@ -140,7 +140,9 @@ export function checkNames(kind: keyof typeof NAMES, given: object): void {
   for (const [name, value] of Object.entries(given)) {
     if (Object.hasOwn(names, name) || value === undefined || (isOfCall && SHARED.has(name))) continue
     const known = Object.keys(names).join(', ')
-    throw invalid(`${TITLES[kind] ?? `the options of ${kind}`} cannot have "${name}"; there are ${known}`)
+    throw invalid(
+      `${TITLES[kind] ?? `the options of ${kind}`} cannot have "${name}"; valid names are ${known}`,
+    )
   }
 }
 

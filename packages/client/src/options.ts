@@ -136,7 +136,7 @@ export function settingsOf(options: AnyConnectOptions): Settings {
   if (options.discovery !== undefined) checkDiscovery(options.discovery)
   if (options.strategy !== undefined) checkStrategy(options.strategy, options.discovery)
   if (options.tracer !== undefined && typeof options.tracer?.startSpan !== 'function')
-    throw invalid(`tracer must have a method startSpan, and ${shown(options.tracer)} has none`)
+    throw invalid(`tracer must have a startSpan method, but got ${shown(options.tracer)}`)
   for (const name of ['toLeader', 'exactlyOnce'] as const)
     if (!['boolean', 'undefined'].includes(typeof options[name]))
       throw invalid(`${name} must be true or false, not ${shown(options[name])}`)

@@ -54,7 +54,7 @@ export class PendingCalls {
     if (this.#closed) return Promise.reject(closedError())
     if (signal?.aborted === true) return Promise.reject(signal.reason as Error)
     if (this.#calls.size >= this.#max) {
-      const text = `${this.#max} calls are unanswered`
+      const text = `${this.#max} calls are already in flight; retry later or raise inFlightMax`
       return Promise.reject(new KvorumError('ERR_KV_TOO_MANY_REQUESTS', text, { retryable: true }))
     }
     return new Promise<Value>((resolve, reject) => {

@@ -113,6 +113,6 @@ function methodNamed<Name extends RpcName>(
   name: Name,
 ): Method<Messages[pb.Rpcs[Name]['request']], RawResponse<Name>> {
   const method = BY_PATH.get(`/${name}`)
-  if (method === undefined) throw invalid(`this client has no ${name}`)
+  if (method === undefined) throw invalid(`this client does not support the method ${name}`)
   return method as Method<Messages[pb.Rpcs[Name]['request']], RawResponse<Name>>
 }

@@ -148,7 +148,9 @@ function operationMessage(operation: Operation): Init<pb.RequestOp> {
     case 'txn':
       return { request_txn: txnRequest(operation.txn) }
     default:
-      throw invalid(`an operation of a transaction is made with op.put, op.get ..., not ${shown(operation)}`)
+      throw invalid(
+        `an operation of a transaction must be created with op.put, op.get and so on, not ${shown(operation)}`,
+      )
   }
 }
 
@@ -187,7 +189,7 @@ function operationResult(message: pb.ResponseOp, revision: number): OperationRes
   if (message.response_delete_range !== null) return deleteResult(message.response_delete_range)
   if (message.response_txn !== null) return txnResult(message.response_txn, revision)
   if (message.response_range !== null) return rangeResult(message.response_range)
-  throw new TypeError('a transaction was answered with an operation that is not known')
+  throw new TypeError('the response to a transaction contains an unknown operation')
 }
 
 /** Builds a transaction step by step: `db.txn().if(...).do(...).else(...).commit()`. */

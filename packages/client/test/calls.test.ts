@@ -426,9 +426,9 @@ t.test('connecting', async t => {
   t.same(parseEndpoint('unixs://localhost:2379'), { target: 'unix:localhost:2379', scheme: 'unixs' })
   t.match(await failure(connect({ endpoints: 'unix://' })), { code: 'ERR_KV_INVALID_ARGUMENT' })
   t.match(await failure(connect({ endpoints: 'unix:///x', tls: true })), {
-    message: /^unix:.x .* write unixs$/,
+    message: /^unix:.x .* use unixs$/,
   })
-  const refused = { code: 'ERR_KV_INVALID_ARGUMENT', message: /asks for no TLS/ }
+  const refused = { code: 'ERR_KV_INVALID_ARGUMENT', message: /does not use TLS/ }
   t.match(await failure(connect({ ...options, tls: true })), refused)
   const broken = { endpoints: 'https://127.0.0.1:1', tls: { ca: 'x', cert: 'y', key: 'z' } }
   t.match(await failure(connect(broken)), { code: 'ERR_KV_INVALID_ARGUMENT', message: /TLS options/ })

@@ -77,7 +77,7 @@ t.test('what it cannot do it says', async t => {
   const server = await FakeServer.start(t)
   const raw = new RawClient({ endpoints: server.endpoint })
   t.throws(() => raw.call('etcdserverpb.Maintenance/Hash', {}), {
-    message: /has no etcdserverpb.Maintenance\/Hash/,
+    message: /does not support the method etcdserverpb.Maintenance\/Hash/,
   })
   await raw.close()
   await t.rejects(raw.call(RANGE, {}), { code: 'ERR_KV_CLOSED' })

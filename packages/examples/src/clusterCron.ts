@@ -126,7 +126,7 @@ export class ClusterCron {
     if (passed !== undefined && passed > last) return passed
     const next = this.#cron.nextRun(last)
     if (next === null)
-      throw new RangeError(`${this.#options.pattern} has no time after ${last.toISOString()}`)
+      throw new RangeError(`${this.#options.pattern} has no scheduled run after ${last.toISOString()}`)
     return next
   }
 

@@ -36,9 +36,10 @@ export class RateLimiter {
 
   constructor(db: Keyspace, options: RateLimiterOptions) {
     const { limit, windowSeconds, name = 'rates' } = options
-    if (!Number.isInteger(limit) || limit < 1) throw new RangeError(`limit must be a count, not ${limit}`)
+    if (!Number.isInteger(limit) || limit < 1)
+      throw new RangeError(`limit must be a positive integer, not ${limit}`)
     if (!Number.isInteger(windowSeconds) || windowSeconds < 2)
-      throw new RangeError(`windowSeconds must be 2 at least, not ${windowSeconds}`)
+      throw new RangeError(`windowSeconds must be an integer of at least 2, not ${windowSeconds}`)
     this.#db = db.namespace(`${name}/`)
     this.#limit = limit
     this.#windowSeconds = windowSeconds

@@ -65,7 +65,7 @@ export class ServiceBalancer {
         this.#avoided.set(instance.address, this.#db.clock.now() + avoidMs)
       }
     }
-    const reason = failures.length === 0 ? 'has no servers' : `is not answered by ${failures.length} servers`
+    const reason = failures.length === 0 ? 'has no servers' : `failed on ${failures.length} servers`
     throw new AggregateError(failures, `the service ${service} ${reason}`)
   }
 

@@ -24,7 +24,7 @@ t.test(
       t.equal(asked.filter(address => address === 'b:1').length, 1)
       for (const { address } of servers) broken.add(address)
       await t.rejects(ask(), {
-        message: /billing is not answered by 3 servers/,
+        message: /billing failed on 3 servers/,
         errors: [Error, Error, Error],
       })
       broken.clear()

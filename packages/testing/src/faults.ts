@@ -117,7 +117,10 @@ export class Faults {
   #find(node: string): Machine {
     const machine = this.#cluster.machines.find(({ name }) => name === node)
     if (machine !== undefined) return machine
-    throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `there is no ${node}, only ${this.nodes.join(', ')}`)
+    throw new KvorumError(
+      'ERR_KV_INVALID_ARGUMENT',
+      `there is no ${node}; the servers are ${this.nodes.join(', ')}`,
+    )
   }
 
   #cutsAround({ node: { station } }: Machine): Cut[] {

@@ -89,7 +89,7 @@ function checked(options: SimulationOptions): Required<SimulationOptions> {
   const refuse = (what: string): never => {
     throw new KvorumError('ERR_KV_INVALID_ARGUMENT', what)
   }
-  if (!Number.isSafeInteger(seed) || seed < 0) refuse(`seed must be a whole number from 0 on, not ${seed}`)
+  if (!Number.isSafeInteger(seed) || seed < 0) refuse(`seed must be a non-negative integer, not ${seed}`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
     refuse(`nodes must be 1 to ${NODES_MAX}, not ${nodes}`)
   if (!(secondsMax > 0)) refuse(`secondsMax must be above 0, not ${secondsMax}`)
@@ -121,5 +121,5 @@ function drive<Value>(schedule: Schedule, work: () => Promise<Value>, timeMax: M
 
 const stuck = (time: Micros): Error =>
   new Error(
-    `the test has not ended after ${time / SECOND} simulated seconds: does it wait for something that is not simulated, such as a timer that is not the clock's?`,
+    `the test has not ended after ${time / SECOND} simulated seconds: does it wait for something that is not simulated, such as a real timer instead of clock.timer?`,
   )

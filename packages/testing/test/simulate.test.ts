@@ -182,7 +182,7 @@ t.test(
       faults.reconnect(old)
       t.throws(() => faults.crash('node-9'), {
         code: 'ERR_KV_INVALID_ARGUMENT',
-        message: /only node-1, node-2/,
+        message: /the servers are node-1, node-2/,
       })
     })
   },

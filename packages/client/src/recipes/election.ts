@@ -31,7 +31,7 @@ export class Leadership extends Lock {
     }
     const { succeeded } = await untilKnown(this.#db, txn, options.signal)
     if (!succeeded)
-      throw new KvorumError('ERR_KV_LOCK_LOST', 'the leadership is lost: be elected again first')
+      throw new KvorumError('ERR_KV_LOCK_LOST', 'the leadership is lost: call campaign again first')
   }
 }
 

@@ -67,7 +67,7 @@ export async function takeSemaphore(
 
 /** Whoever waits has a lease. To wait for another key could take for ever. */
 const notInLine = ({ name }: Entry): KvorumError =>
-  invalid(`the key ${name} is in the way: below the name of a lock or election there must be no other keys`)
+  invalid(`the key ${name} is in the way: no other keys may be stored under the name of a lock or election`)
 
 /** Has the place when fewer than `places` came earlier. */
 export function inTurn(

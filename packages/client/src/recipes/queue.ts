@@ -155,7 +155,7 @@ export class Job {
     const { succeeded, results } = await untilKnown(this.#db, txn, options.signal)
     const [left] = results
     if (succeeded || left?.kind !== 'range' || left.entries.length === 0) return
-    throw new KvorumError('ERR_KV_LOCK_LOST', 'the job was given to somebody else, and stays in the queue')
+    throw new KvorumError('ERR_KV_LOCK_LOST', 'this worker no longer holds the job, so it stays in the queue')
   }
 
   /** Returns the job to the queue. Has no effect if it is already done. */

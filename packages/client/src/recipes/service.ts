@@ -196,7 +196,7 @@ export async function register(
   if (isPart)
     throw invalid('a server with a check cannot be registered in a namespace: the cluster would not find it')
   if (!SERVICE_NAME.test(fromUtf8(folder).slice(0, -1)))
-    throw invalid('with a check, the name of a service must be 1 to 63 small letters, digits and hyphens')
+    throw invalid('with a check, the name of a service must be 1 to 63 lowercase letters, digits and hyphens')
   return new Registration(db, concatBytes(utf8(SERVICES), folder, id), instance, about).begin()
 }
 
@@ -215,7 +215,7 @@ function instanceFor(
   }
   const isLarge = check !== undefined && encodeInstance(instance).length > LIMITS.serviceBytesMax
   const problem = isLarge
-    ? `with a check it can have ${LIMITS.serviceBytesMax} bytes`
+    ? `with a check, its data must not exceed ${LIMITS.serviceBytesMax} bytes`
     : instanceProblem(instance)
   if (problem !== null) throw invalid(`a server cannot be registered: ${problem}`)
   return instance

@@ -92,7 +92,7 @@ export class Discovery {
     const { srv, srvName, resolveSrv } = this.#options
     if (srv === undefined) return []
     const found = await lookUp(srv, srvName, this.#isSecure, resolveSrv)
-    if (found.length === 0) throw new Error(`${srv} has no SRV records for clients of etcd`)
+    if (found.length === 0) throw new Error(`${srv} has no SRV records for etcd clients`)
     return found
   }
 
@@ -119,7 +119,7 @@ export function checkDiscovery(given: DiscoveryOptions): void {
   const { srv, srvName, members, refreshMs, resolveSrv } = given
   for (const [name, text] of Object.entries({ srv, srvName }))
     if (text !== undefined && !(typeof text === 'string' && DOMAIN.test(text)))
-      throw invalid(`discovery.${name} must be a name in DNS, such as example.com`)
+      throw invalid(`discovery.${name} must be a DNS name, such as example.com`)
   if (srvName !== undefined && srv === undefined) throw invalid('discovery.srvName needs discovery.srv')
   if (members !== undefined && typeof members !== 'boolean')
     throw invalid(`discovery.members must be true or false, not ${shown(members)}`)

@@ -67,6 +67,6 @@ function weighBy(
   const weights = new Map(Object.entries(given).map(([text, weight]) => [parseEndpoint(text).target, weight]))
   for (const address of weights.keys())
     if (known?.has(address) === false)
-      throw invalid(`strategy.weights names ${address}, which is no endpoint`)
+      throw invalid(`strategy.weights names ${address}, which is not one of the endpoints`)
   return target => void (target.weight = weights.get(target.address) ?? 1)
 }
