@@ -16,7 +16,7 @@ export interface Arguments<Table extends FlagTable> {
 }
 
 const BYTES_LOST =
-  'an argument is not UTF-8, and a program between (such as npx) has changed it: ' +
+  'an argument is not UTF-8, and a wrapper program (such as npx) has changed it: ' +
   'write it with escapes and --escaped, such as \\xd6\\xd0, or pass the value on standard input'
 
 /** One-letter names. */

@@ -79,7 +79,7 @@ function checkAndPrepare<Table extends FlagTable, Prepared>(
   const { least, most } = spec.rest
   const usage = `usage: kvorum ${spec.name}${spec.usage === '' ? '' : ` ${spec.usage}`}`
   if (args.rest.length < least) return rejected(`an argument is missing; ${usage}`)
-  if (args.rest.length > most) return rejected(`"${args.rest[most]}" is a surplus argument; ${usage}`)
+  if (args.rest.length > most) return rejected(`"${args.rest[most]}" is an unexpected argument; ${usage}`)
   const odd = spec.rest.areBytes === true ? undefined : args.rest.find(each => !isText(each))
   if (odd !== undefined) return rejected(`"${odd}" must be UTF-8`)
   return spec.prepare(args, env)

@@ -64,7 +64,7 @@ async function explained(error: unknown, options: ConnectOptions): Promise<unkno
   if (code === 'ERR_KV_NOT_CONNECTED') return new KvorumError(code, await diagnose(options), facts)
   if (!/^Deadline exceeded/i.test(error.message)) return error
   const late = `no answer within --command-timeout=${options.requestTimeoutMs}ms`
-  return new KvorumError(code, `${late}; do the servers reach each other? (${error.message})`, facts)
+  return new KvorumError(code, `${late}; can the servers reach each other? (${error.message})`, facts)
 }
 
 async function* explainedStream<Value>(
@@ -87,7 +87,7 @@ const isOverBound = (error: unknown, { responseBytesMax: max }: ConnectOptions):
 
 const tooLarge = ({ responseBytesMax }: ConnectOptions): Error =>
   new Error(
-    `the answer is larger than --max-recv-bytes=${responseBytesMax}; a write has been carried out all the same`,
+    `the answer is larger than --max-recv-bytes=${responseBytesMax}; if this was a write, it was still applied`,
   )
 
 const say = (facts: object, text: string): void =>

@@ -111,7 +111,7 @@ export async function run(io: Io, given: readonly string[]): Promise<number> {
 
 /** What to do about a refusal whose text is etcd's. */
 const ADVICE: Readonly<Record<string, string>> = {
-  ERR_KV_USER_NAME_EMPTY: 'The cluster asks who you are: --user name, or KVORUM_USER.',
+  ERR_KV_USER_NAME_EMPTY: 'The cluster requires authentication: pass --user name, or set KVORUM_USER.',
 }
 
 const codeOf = (error: unknown): unknown =>

@@ -385,7 +385,7 @@ t.test('misuse is one sentence and a status of etcdctl; failure is status 1', as
     ['nonsense', /unknown command "nonsense"/, 1],
     ['lease nonsense', /unknown command "lease nonsense"/, 1],
     ['get', /an argument is missing; usage: kvorum get <key>/],
-    ['get a b c', /"c" is a surplus argument/],
+    ['get a b c', /"c" is an unexpected argument/],
     ['get a --nonsense', /unknown flag --nonsense/, 1],
     ['get a --limit', /the flag --limit needs a value/, 1],
     ['get a --limit -1', /--limit must be a whole number, not "-1"/, 1],

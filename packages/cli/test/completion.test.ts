@@ -61,6 +61,6 @@ t.test('every shell has a script', async t => {
   t.match(await printed(['powershell']), { status: 0, out: /'lease' = @\('grant','revoke'/ })
   t.match(await printed(['cmd']), {
     status: 128,
-    err: /there is no script for "cmd"; the form is one of bash, zsh, fish, powershell/,
+    err: /there is no script for "cmd"; use one of bash, zsh, fish, powershell/,
   })
 })

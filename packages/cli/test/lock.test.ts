@@ -27,7 +27,10 @@ t.test('without a command it is printed and held until somebody stops it', async
   const { status, out, recorder } = await play('lock l', { answers })
   t.match({ status, out }, { status: 0, out: 'l/7\n\n' })
   t.match(recorder.calls, [{ name: 'lock' }, { name: RANGE }, { name: 'release' }])
-  t.match(await play('lock l', { answers, lockLost: true }), { status: 1, err: /it was lost/ })
+  t.match(await play('lock l', { answers, lockLost: true }), {
+    status: 1,
+    err: /the lock or leadership was lost/,
+  })
 })
 
 t.test('an election has a proposal, or listeners', async t => {

@@ -63,7 +63,7 @@ t.test('an instance is registered and removed', async t => {
 
 t.test('what makes no sense is refused', async t => {
   for (const [argv, err] of [
-    ['service register Web a 10.0.0.7:80', /not a name for a service/],
+    ['service register Web a 10.0.0.7:80', /not a valid service name/],
     ['service register web a/b 10.0.0.7:80', /not an id/],
     ['service register web a 10.0.0.7 --check tcp', /host and a port/],
     ['service register web a 10.0.0.7:80 --check health', /tcp or a path/],

@@ -54,7 +54,7 @@ t.test('keys of the environment, and keys that begin with a dash', async t => {
   for (const [argv, reason] of [
     ['watch', /a key is missing/],
     ['watch k --', /a command is missing after --/],
-    ['watch a b c', /"c" is a surplus argument; put -- before a command/],
+    ['watch a b c', /"c" is an unexpected argument; put -- before a command/],
   ] as const)
     t.match(await play(argv), { status: 128, err: reason, calls: [] }, argv)
 })
@@ -67,7 +67,7 @@ t.test('the interactive watch takes lines', async t => {
   t.match(programs[0], [['echo', 'a b'], {}])
   t.match(
     err,
-    /Invalid command put k v \(a line is watch <key> ..., or progress\)\nInvalid command watch \(a key/,
+    /Invalid command put k v \(each line must be watch <key> ..., or progress\)\nInvalid command watch \(a key/,
   )
   t.match(err, /end of input; all watches are closed/)
   const failing = await play('watch -i', { input: 'watch k -- false', programs: ['ended with status 1'] })

@@ -10,14 +10,14 @@ export const checkFlags = (name: 'perf' | 'datascale') =>
     load: choice<Size>(
       { s: 's', small: 's', m: 'm', medium: 'm', l: 'l', large: 'l', xl: 'xl', xLarge: 'xl' },
       's',
-      'How much is written.',
+      'Size of the workload.',
     ),
     prefix: {
-      ...key('What the keys of the check begin with; they are deleted at its end.'),
+      ...key('Prefix of the keys that the check writes; they are deleted afterwards.'),
       fallback: `/etcdctl-check-${name}/`,
     },
     'auto-compact': toggle('Compact what was written afterwards.'),
-    'auto-defrag': toggle('Give the room back to the file system afterwards; kvorum does so by itself.'),
+    'auto-defrag': toggle('Defragment afterwards to free disk space; kvorum does this automatically.'),
   }) as const
 
 /** A key that nobody has. */

@@ -15,10 +15,10 @@ zsh:  source <(kvorum completion zsh)           in ~/.zshrc, behind compinit
 fish: kvorum completion fish | source           in ~/.config/fish/config.fish
 powershell: kvorum completion powershell | Out-String | Invoke-Expression
 
-Names in the cluster are left out where it does not answer within 700ms, or what KVORUM_COMPLETION_TIMEOUT says.`
+Names from the cluster are left out if it does not respond within 700ms (set KVORUM_COMPLETION_TIMEOUT to change this).`
 
 const FLAGS = {
-  'no-descriptions': toggle('As etcdctl has it; only fish shows any.'),
+  'no-descriptions': toggle('Omit descriptions, as in etcdctl. Only fish shows them.'),
 } as const
 
 type Asked =
@@ -31,7 +31,7 @@ export const completion = (commands: () => readonly Command[]): Command =>
   defineCommand<typeof FLAGS, Asked>({
     name: 'completion',
     usage: 'bash|zsh|fish|powershell',
-    summary: 'Prints a script with which a shell completes commands, flags, keys and other names.',
+    summary: 'Prints a shell script that completes commands, flags, keys and other names.',
     details: DETAILS,
     flags: FLAGS,
     ignoresGlobals: true,
@@ -41,7 +41,7 @@ export const completion = (commands: () => readonly Command[]): Command =>
       if (line !== undefined) return rejected(`"${line}" is one argument too many`)
       return isShell(shell)
         ? accepted({ kind: 'script', shell })
-        : rejected(`there is no script for "${shell}"; the form is one of ${Object.keys(SCRIPTS).join(', ')}`)
+        : rejected(`there is no script for "${shell}"; use one of ${Object.keys(SCRIPTS).join(', ')}`)
     },
     run: async (io, asked) => {
       if (asked.kind === 'script') io.write(SCRIPTS[asked.shell](completionOf(commands())))

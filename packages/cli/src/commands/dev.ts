@@ -13,7 +13,7 @@ import { accepted, rejected, type Parsed } from '../parsed.js'
 import type { Io } from '../io.js'
 
 const DEV_FLAGS = {
-  nodes: optionalCount('n', 'Number of nodes, best an odd one. Default: 3.', {
+  nodes: optionalCount('n', 'Number of nodes, preferably odd. Default: 3.', {
     least: 1,
     most: NODES_MAX,
   }),

@@ -26,10 +26,10 @@ async function measuredReport(io: Io, connection: Connection): Promise<ClusterRe
 export const doctor = defineClientCommand<typeof NO_FLAGS, null>({
   name: 'doctor',
   usage: '[flags]',
-  summary: 'Looks for what is wrong with the cluster or soon will be, and says what helps.',
+  summary: 'Checks the cluster for current and upcoming problems, and suggests fixes.',
   details:
-    'It asks one member, which asks the others: about disks, processors, clocks, certificates, the network between each\n' +
-    'pair, the quota, watchers and busy shards. The status is 0 if it finds nothing, and 1 otherwise. Where there are users,\n' +
+    'One member collects data from all the others about disks, processors, clocks, certificates, the network between each\n' +
+    'pair, the quota, watchers and busy shards. The status is 0 if it finds nothing, and 1 otherwise. With authentication,\n' +
     'it needs the role root.',
   flags: NO_FLAGS,
   formats: ['simple', 'json'],

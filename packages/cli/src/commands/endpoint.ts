@@ -55,15 +55,15 @@ interface StatusFlags {
 
 const WATCH_FLAGS = {
   ...CLUSTER_FLAG,
-  watch: toggle('Show members, shards, leaders, lag and health, over and over, until it is stopped.'),
-  interval: duration('How often, with --watch; at least 100ms.', 2000),
+  watch: toggle('Show members, shards, leaders, lag and health, refreshing until you stop the command.'),
+  interval: duration('Refresh interval for --watch; at least 100ms.', 2000),
 } as const
 
 const INTERVAL_LEAST_MS = 100
 
 const WATCH_DETAILS = `
 With --watch all members are shown: ! marks what is wrong, * what is being changed, and both come first. LAG is how many entries
-of the log a member has not applied yet. Where the output is no terminal, a block is printed each time.`
+of the log a member has not applied yet. If the output is not a terminal, each refresh prints a new block.`
 
 const statusNamed = (
   name: string,
@@ -73,7 +73,7 @@ const statusNamed = (
   defineClientCommand<FlagTable, StatusFlags>({
     name,
     usage: '[flags]',
-    summary: 'Asks each endpoint how it is.',
+    summary: 'Prints the status of each endpoint.',
     details: `Simple output: ${Object.keys(columns).join(', ').toLowerCase()}.${'watch' in flags ? WATCH_DETAILS : ''}`,
     flags,
     formats: FORMATS,

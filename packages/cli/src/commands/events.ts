@@ -15,8 +15,8 @@ const LOOK_MS = 1_000
 const FOLLOW_LIMIT = 200
 
 const FLAGS = {
-  limit: count('number', 'The newest so many of each member, up to 500.', LIMIT),
-  follow: toggle('Go on printing new ones until you stop the command.'),
+  limit: count('number', 'Number of recent events per member, up to 500.', LIMIT),
+  follow: toggle('Keep printing new events until you stop the command.'),
 } as const
 
 interface Asked {
@@ -27,10 +27,10 @@ interface Asked {
 export const events = defineClientCommand<typeof FLAGS, Asked>({
   name: 'events',
   usage: '[flags]',
-  summary: 'Prints what has happened to the members lately: elections, faults, splits, repairs.',
+  summary: 'Prints recent events on the members: elections, faults, splits, repairs.',
   details:
-    'Simple output: time, member, level, and what happened. The members keep about a thousand events each, also over a\n' +
-    'restart. Where there are users, it needs the role root.',
+    'Simple output: time, member, level, and what happened. The members keep about a thousand events each, even across a\n' +
+    'restart. With authentication, it needs the role root.',
   flags: FLAGS,
   formats: ['simple', 'json'],
   rest: { least: 0, most: 0 },
@@ -44,7 +44,8 @@ export const events = defineClientCommand<typeof FLAGS, Asked>({
       const show = async (limit: number): Promise<void> => {
         const { events: found, silent } = await told(connection, limit)
         const names = silent.join(', ')
-        if (names !== missing && names !== '') io.say(`Without the events of ${names}: no answer.`)
+        if (names !== missing && names !== '')
+          io.say(`No response from ${names}; their events are not shown.`)
         missing = names
         for (const event of newIn(shown, found)) out.line(print(event))
       }

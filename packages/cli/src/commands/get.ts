@@ -71,7 +71,7 @@ export function getRequest(args: Arguments<typeof GET_FLAGS>): Parsed<Init<pb.Ra
 const COMMAND_FLAGS = {
   ...GET_FLAGS,
   'max-age': duration(
-    'What is at most so old will do: the member that is asked answers by itself if it can, a learner, too.',
+    'Accept data up to this old, so that the member (even a learner) can respond from its own replica.',
     0,
   ),
   at: time('Read as of this time: 14:05, "2026-03-01 14:05", or 10m for ten minutes ago.'),

@@ -25,7 +25,7 @@ export const hashkv = defineCommand<typeof FLAGS, Prepared>({
   summary: 'Prints the hash of the data in a snapshot file, or in the database file of an etcd.',
   details:
     'Simple output: hash, revision, compacted revision. An etcd with this data has the same hash (endpoint hashkv).\n' +
-    'Members of kvorum have another one, which you can only compare with each other.',
+    'kvorum members use a different hash, which is only comparable between them.',
   flags: FLAGS,
   ignoresGlobals: true,
   rest: { least: 1, most: 1 },

@@ -80,7 +80,9 @@ async function holdUntil(io: Io, held: HeldLock, stop: AbortSignal): Promise<num
   const either = AbortSignal.any([stop, held.signal])
   if (!either.aborted) await new Promise(resolve => either.addEventListener('abort', resolve, { once: true }))
   if (held.signal.aborted) {
-    io.say('Error: it was lost, because no server could be reached in time. Another client may have it now.')
+    io.say(
+      'Error: the lock or leadership was lost, because no server could be reached in time. Another client may have it now.',
+    )
     return FAILED
   }
   await held.release()

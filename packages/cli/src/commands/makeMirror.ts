@@ -22,7 +22,7 @@ const FLAGS = {
   rev: count('revision', 'Copy only changes from this revision on; 0 copies existing keys first.'),
   name: text(
     'name',
-    'Remember under this name in the destination how far the mirror is, and go on from there after a restart.',
+    'Save progress in the destination under this name, and resume from there after a restart.',
   ),
   replace: toggle(
     'With --name: a new mirror may overwrite and delete the keys that the destination has there.',
@@ -50,7 +50,7 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
   details:
     'Prints the number of written keys every 30 seconds. Leases are not copied: keys in the destination stay until\n' +
     'they are deleted at the source.\n\n' +
-    'With --name it can be stopped and started at any time, and its keys in the destination are all its own: what the\n' +
+    'With --name it can be stopped and started at any time, and it owns its key range in the destination: any key the\n' +
     'source does not have is deleted there.',
   flags: FLAGS,
   rest: { least: 1, most: 1 },

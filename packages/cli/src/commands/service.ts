@@ -75,16 +75,13 @@ const bounded = (name: keyof typeof SERVICE_BOUNDS, argument: string, help: stri
 }
 
 const REGISTER_FLAGS = {
-  check: text(
-    'check',
-    'How the cluster checks it: tcp, or the path of an HTTP GET such as /health. Default: not.',
-  ),
+  check: text('check', 'Health check: tcp, or the path for an HTTP GET such as /health. Default: none.'),
   interval: bounded(
     'interval',
     'seconds',
     `Time from one check to the next (default ${CHECK_DEFAULTS.interval}).`,
   ),
-  'check-timeout': bounded('timeout', 'seconds', `Time for an answer (default ${CHECK_DEFAULTS.timeout}).`),
+  'check-timeout': bounded('timeout', 'seconds', `Timeout of a check (default ${CHECK_DEFAULTS.timeout}).`),
   failures: bounded(
     'failures',
     'count',
@@ -93,10 +90,10 @@ const REGISTER_FLAGS = {
   'deregister-after': bounded(
     'deregisterAfter',
     'seconds',
-    'Remove it when it has been unhealthy for so long. Default: never.',
+    'Remove it when it has been unhealthy for this long. Default: never.',
   ),
   weight: bounded('weight', 'weight', 'Its share of the clients (default 1).'),
-  zone: text('name', 'Where it is.'),
+  zone: text('name', 'Zone of the instance.'),
   tags: text('names', 'Tags, separated by commas.'),
 } as const
 
@@ -106,7 +103,7 @@ type CountName = 'interval' | 'check-timeout' | 'failures' | 'deregister-after' 
 
 function keyOf(service: string, id: string): Parsed<Uint8Array> {
   if (!SERVICE_NAME.test(service))
-    return rejected(`"${service}" is not a name for a service: use small letters, digits and hyphens`)
+    return rejected(`"${service}" is not a valid service name: use lowercase letters, digits and hyphens`)
   if (!SERVICE_WORD.test(id))
     return rejected(
       `"${id}" is not an id: use 1 to 63 letters, digits, dots, colons, hyphens and underscores`,
@@ -125,7 +122,7 @@ function checkIn(flags: RegisterFlags): Parsed<ServiceInstance['check']> {
   if (flags.check === '')
     return Object.keys(numbers).length === 0
       ? accepted(undefined)
-      : rejected('--check is needed for the flags that say how to check')
+      : rejected('--check is needed for the flags that configure the health check')
   if (flags.check === 'tcp') return accepted(wholeCheck({ kind: 'tcp', ...numbers }))
   return flags.check.startsWith('/')
     ? accepted(wholeCheck({ kind: 'http', path: flags.check, ...numbers }))

@@ -14,17 +14,17 @@ import { converse, type Shell } from '../shell/session.js'
 const FLAGS = {
   history: text(
     'file',
-    "Keeps what was typed, except lines with passwords and lines that begin with a blank. '': nothing is kept.",
+    "History file; '' disables it. Lines with passwords or a leading space are not saved.",
     join('~', '.kvorum_history'),
   ),
-  'stop-on-error': toggle('Of a script: end with the first command that fails, instead of going on.'),
+  'stop-on-error': toggle('In a script, stop at the first command that fails.'),
 } as const
 
-const DETAILS = `The flags that say how the cluster is asked, and -w, are given once, here, and hold for every command that does not say
-otherwise. At a terminal: Tab completes commands, flags, keys and other names, Ctrl-C ends the command that runs, Ctrl-D
-leaves. Words are quoted as in a POSIX shell, $'\\xff\\n' included; nothing is expanded, and there are no pipes.
+const DETAILS = `Connection flags and -w are given once, when you start the shell, and apply to every command that does not override
+them. At a terminal: Tab completes commands, flags, keys and other names, Ctrl-C stops the running command, Ctrl-D
+exits. Words are quoted as in a POSIX shell, $'\\xff\\n' included; nothing is expanded, and there are no pipes.
 
-From a file or a pipe it runs one line after the other, also after a failure; its status is then that of the first command
+From a file or a pipe it runs each line in turn, even after a failure; its status is then that of the first command
 that failed. Commands that read lines, such as txn, read the next ones.`
 
 /** `commands` and `run`: all there are, which know this one. */
@@ -32,7 +32,7 @@ export const shell = (commands: () => readonly Command[], run: Shell['run']): Co
   defineClientCommand<typeof FLAGS, FlagValues<typeof FLAGS>>({
     name: 'shell',
     usage: '[flags] [< script]',
-    summary: 'Takes one command after the other, without the word kvorum, over one connection.',
+    summary: 'Runs commands interactively or from a script, without the word kvorum, over one connection.',
     details: DETAILS,
     flags: FLAGS,
     formats: ['simple', 'json', 'fields', 'table', 'protobuf'],

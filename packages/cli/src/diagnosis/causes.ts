@@ -6,15 +6,15 @@ import { otherScheme, type Place } from './place.js'
 const OF_SOCKETS: Readonly<Record<string, (place: Place) => string>> = {
   ECONNREFUSED: () => 'connection refused; is the server running?',
   ENOENT: () => 'there is no such socket file; is the server running?',
-  EACCES: () => 'this user may not open it',
+  EACCES: () => 'permission denied for this user',
   ENOTFOUND: place => `there is no host ${place.host}; is the name right?`,
   EAI_AGAIN: place => `the name ${place.host} cannot be looked up now; is there a network?`,
-  EHOSTUNREACH: () => 'no way leads to that host',
-  ENETUNREACH: () => 'no way leads to that network',
+  EHOSTUNREACH: () => 'no route to that host',
+  ENETUNREACH: () => 'that network is unreachable',
 }
 
 const UNKNOWN_AUTHORITY =
-  'its certificate is of an authority that is not trusted here; name the right one with --cacert'
+  'its certificate is signed by an authority that is not trusted here; pass the right one with --cacert'
 
 const OF_CERTIFICATES: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'its certificate has expired',
@@ -34,9 +34,9 @@ const NOT_TLS = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|HTTP_REQUEST|UNEXPE
 const CERTIFICATE_WANTED = /CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE/
 const CERTIFICATE_REFUSED = /ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_|UNSUPPORTED_CERTIFICATE)/
 
-export const speaksNoTls = (place: Place): string => `it speaks no TLS; write ${otherScheme(place)}`
-export const speaksTls = (place: Place): string => `it speaks TLS; write ${otherScheme(place)}`
-export const wantsCertificate = 'it wants to see a certificate; give one with --cert and --key'
+export const speaksNoTls = (place: Place): string => `it does not use TLS; use ${otherScheme(place)}`
+export const speaksTls = (place: Place): string => `it uses TLS; use ${otherScheme(place)}`
+export const wantsCertificate = 'it requires a client certificate; pass one with --cert and --key'
 
 /** The cause behind an error of the system or of TLS. */
 export function causeOf(error: NodeJS.ErrnoException, place: Place, showsCertificate: boolean): string {
@@ -46,7 +46,8 @@ export function causeOf(error: NodeJS.ErrnoException, place: Place, showsCertifi
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `its certificate is for other names (${namesIn(error)})`
   const ofCertificate = OF_CERTIFICATES[code]
   if (ofCertificate !== undefined) return ofCertificate
-  if (CERTIFICATE_REFUSED.test(code) && showsCertificate) return 'it does not take the certificate of --cert'
+  if (CERTIFICATE_REFUSED.test(code) && showsCertificate)
+    return 'it rejects the certificate given with --cert'
   if (CERTIFICATE_WANTED.test(code) || CERTIFICATE_REFUSED.test(code)) return wantsCertificate
   if (NOT_TLS.test(code)) return speaksNoTls(place)
   return code === '' || message.includes(code) ? message : `${message}, ${code}`

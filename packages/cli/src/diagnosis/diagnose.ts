@@ -57,7 +57,7 @@ function generalCause(found: Probe, { dialTimeoutMs }: Asked): string {
     return `no answer within ${dialTimeoutMs} ms; is the address right, and does a firewall let it through?`
   if (found.kind === 'answered' && isHttp2(found.first))
     return `it was not connected within ${dialTimeoutMs} ms, but answers now; try again`
-  return 'what listens there is no server of kvorum or etcd'
+  return 'the program listening there is not a kvorum or etcd server'
 }
 
 const hasCertificate = ({ tls }: Asked): boolean => tls !== null && tls.certFile !== ''

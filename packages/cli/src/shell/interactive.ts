@@ -77,7 +77,7 @@ function typedInput(
     closeInput: () => undefined,
     inputBytes: () => null,
     readInput: async () => {
-      io.say('The value is what you type now; Ctrl-D on a line of its own ends it.')
+      io.say('Type the value, then Ctrl-D on a line of its own.')
       const lines: string[] = []
       for await (const line of readLines()) lines.push(line)
       return lines.length === 0 ? null : Buffer.from(`${lines.join('\n')}\n`)

@@ -38,7 +38,7 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
     if (first !== DONE && stopsAtFailure) return first
   }
   if (begun === '') return first
-  return first || refuse(io, `a quote is open at the end of the input, since line ${begunAt}`)
+  return first || refuse(io, `the input ends inside a quote, in the command that starts on line ${begunAt}`)
 }
 
 function refuse(io: Io, reason: string): number {

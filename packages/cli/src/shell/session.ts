@@ -30,7 +30,7 @@ export async function execute(shell: Shell, io: Io, line: readonly string[]): Pr
   if (first === undefined) return DONE
   if (LEAVING.has(first)) return null
   if (first === 'shell') {
-    io.say('Error: this is the shell.')
+    io.say('Error: you are already in the shell.')
     return FAILED
   }
   // They last, and take signals and the end of the process for themselves.

@@ -34,7 +34,7 @@ export function splitLine(line: string): Split {
       if (match === null)
         return { kind: 'open', words, last: { text: text + openText(line.slice(at)), from } }
       const piece = textOf(match)
-      if (piece === null) return { kind: 'refused', reason: `${match[0]} has an escape that there is not` }
+      if (piece === null) return { kind: 'refused', reason: `${match[0]} has an invalid escape` }
       text += piece
       at += match[0].length
     }
@@ -68,7 +68,7 @@ const openText = (rest: string): string =>
 
 const refusedOperator = (found: string): Split => ({
   kind: 'refused',
-  reason: `${found} stands outside of quotes, and there are no pipes, files or lists of commands here; quote it, or use kvorum in your shell`,
+  reason: `${found} is not quoted, and pipes, redirections and command lists are not supported here; quote it, or use kvorum in your shell`,
 })
 
 const PLAIN = /^[\w./:=@%+,-]+$/

@@ -48,7 +48,7 @@ function parseLine(line: string, { env }: Io): Parsed<Line> {
   if (!words.ok) return words
   const [name, ...argv] = words.value
   if (name === 'progress' && argv.length === 0) return accepted('progress')
-  if (name !== 'watch') return rejected('a line is watch <key> ..., or progress')
+  if (name !== 'watch') return rejected('each line must be watch <key> ..., or progress')
   const args = parseArguments(WATCH_FLAGS, argv)
   return args.ok ? planWatch(args.value, env) : args
 }

@@ -28,7 +28,7 @@ export function planWatch(args: Arguments<typeof WATCH_FLAGS>, env: Environment)
   if (command?.every(isText) === false) return rejected('the command after -- must be UTF-8')
   const rest = keys.length > 0 ? keys : named
   if (rest.length === 0) return rejected('a key is missing: watch <key> [range-end] [-- command ...]')
-  if (rest.length > 2) return rejected(`"${rest[2]}" is a surplus argument; put -- before a command`)
+  if (rest.length > 2) return rejected(`"${rest[2]}" is an unexpected argument; put -- before a command`)
   if (keys.length === 0 && rest.some(each => each.includes('\ufffd')))
     return rejected('the key in the environment is not UTF-8; write it as an argument')
   const range = keyRange({ ...args, rest })

@@ -41,13 +41,13 @@ t.test('who reaches no server is told the cause', async t => {
 
   const [free] = await freePorts(1)
   await says('connection refused; is the server running?', `127.0.0.1:${free}`)
-  await says(`it speaks TLS; write https://${secure}`, secure)
-  await says(`it speaks no TLS; write http://${plain}`, `https://${plain}`, trust)
+  await says(`it uses TLS; use https://${secure}`, secure)
+  await says(`it does not use TLS; use http://${plain}`, `https://${plain}`, trust)
   const unknown =
-    'its certificate is of an authority that is not trusted here; name the right one with --cacert'
+    'its certificate is signed by an authority that is not trusted here; pass the right one with --cacert'
   await says(unknown, `https://${secure}`)
   await says(unknown, `https://${secure}`, `--cacert=${other.path('ca.pem')}`)
-  const wanted = 'it wants to see a certificate; give one with --cert and --key'
+  const wanted = 'it requires a client certificate; pass one with --cert and --key'
   await says(wanted, `https://${secure}`, trust)
 
   const issued = async (wish: { hosts: string[]; notAfter?: Date }): Promise<number> => {
@@ -79,7 +79,7 @@ t.test('who is not let in is told why', async t => {
   t.match(await ask('get', 'k'), {
     status: 1,
     stderr:
-      'Error: etcdserver: user name is empty\nThe cluster asks who you are: --user name, or KVORUM_USER.\n',
+      'Error: etcdserver: user name is empty\nThe cluster requires authentication: pass --user name, or set KVORUM_USER.\n',
   })
   t.match(await ask('get', 'k', '--user=root:wrong'), {
     status: 2,

@@ -44,7 +44,7 @@ t.test('every member tells what all of them say of themselves, and who is gone',
   t.match(found, { status: 1, stdout: new RegExp(`${gone.plan.name}: It does not answer`) })
   const told = await kvorum(['events'], { env })
   t.match(told, { status: 0, stdout: /This node became leader group=0/ })
-  t.match(told.stderr, `Without the events of ${gone.plan.name}`)
+  t.match(told.stderr, `No response from ${gone.plan.name}`)
 
   gone.start()
   const back = await until('the member is back', async () => {

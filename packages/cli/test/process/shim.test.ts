@@ -61,7 +61,7 @@ t.test(
     }
     t.match(await add('\\326\\320'), { status: 128, stderr: /role add: ".+" must be UTF-8/ })
     const behindNpx = await add('\\357\\277\\275', { npm_execpath: '/npx' })
-    t.match(behindNpx, { status: 128, stderr: /is not UTF-8, and a program/ })
+    t.match(behindNpx, { status: 128, stderr: /is not UTF-8, and a wrapper program/ })
   },
 )
 
