@@ -17,8 +17,9 @@ export interface KvorumErrorFacts {
 }
 
 /**
- * The error type of the client. An aborted call is the exception: it rejects with the signal's reason, unchanged. Check
- * `code`, `retryable` and `indeterminate` rather than the message, which may change between releases.
+ * The error type of the client. An aborted call is the exception: it rejects with the signal's reason (see
+ * `CallOptions.signal`). Check `code`, `retryable` and `indeterminate` rather than the message, which may change
+ * between releases.
  */
 export class KvorumError extends Error {
   override readonly name = 'KvorumError'
@@ -51,6 +52,13 @@ export class KvorumError extends Error {
 
 export const closedError = (outcome: Outcome = 'notApplied'): KvorumError =>
   new KvorumError('ERR_KV_CLOSED', 'the client is closed', { outcome })
+
+/** Corrects an error that says `notApplied` about a write that may have been applied. Returns any other unchanged. */
+export function inDoubt(error: unknown): unknown {
+  if (!(error instanceof KvorumError) || error.indeterminate) return error
+  const text = `the write may have been applied before this error: ${error.message}`
+  return new KvorumError(error.code, text, { grpcStatus: error.grpcStatus, outcome: 'unknown', cause: error })
+}
 
 export const invalid = (message: string): KvorumError => new KvorumError('ERR_KV_INVALID_ARGUMENT', message)
 

@@ -107,7 +107,11 @@ export type AnyConnectOptions = ConnectOptions | FindingOptions
 
 /** Options for a single call. */
 export interface CallOptions {
-  /** Cancels the call, which then rejects with the signal's reason. A canceled write may still be applied. */
+  /**
+   * Cancels the call, which then rejects with the signal's reason. A canceled write may still be applied. In that case,
+   * a reason that is a KvorumError, such as that of `lock.signal`, is replaced by one with the same code and the
+   * outcome `unknown`.
+   */
   readonly signal?: AbortSignal
   /** Timeout for this call, including retries, in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number

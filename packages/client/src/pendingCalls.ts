@@ -1,5 +1,5 @@
 import { IdMap } from '@kvorum/model'
-import { closedError, KvorumError } from './error.js'
+import { closedError, inDoubt, KvorumError } from './error.js'
 
 /** One call that is under way. */
 export interface PendingCall {
@@ -64,7 +64,10 @@ export class PendingCalls {
         reject(reason as Error)
       }
       const call = new Running(fail)
-      const onSignal = signal === undefined ? null : (): void => call.abort(signal.reason)
+      const onSignal =
+        signal === undefined
+          ? null
+          : (): void => call.abort(call.mayHaveEffect ? inDoubt(signal.reason) : signal.reason)
       const release = (): void => {
         this.#calls.delete(id)
         if (onSignal !== null) signal!.removeEventListener('abort', onSignal)

@@ -4,7 +4,7 @@ import { backoffMs } from '../backoff.js'
 import type { CarriedOptions, Channel } from '../channel.js'
 import { codeOf, type CallKind } from '../classify.js'
 import { sleep } from '../clock.js'
-import { KvorumError } from '../error.js'
+import { inDoubt, KvorumError } from '../error.js'
 import type { Headers } from '../headers.js'
 import { METHODS, type Method } from '../method.js'
 import { retryOf, timeoutOf, type Settings } from '../options.js'
@@ -110,6 +110,7 @@ class OnceChannel implements Channel {
           const left = Math.max(deadline - clock.now(), 1)
           return await send(Math.min(left, attemptTimeoutMs), session.headers(sequence))
         } catch (error) {
+          if (options.signal?.aborted === true) throw doubt === null ? error : inDoubt(error)
           if (!(error instanceof KvorumError) || JUDGED.has(error.code)) throw error
           // Servers send a write on to each other more than once: nobody can tell whether it was carried out before.
           if (error.code === SESSION_GONE) session.lease.gone()

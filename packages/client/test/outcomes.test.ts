@@ -1,0 +1,51 @@
+import t, { type Test } from 'tap'
+import { connect, KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/client'
+import { FakeServer } from './fakeServer.js'
+
+const PUT = 'etcdserverpb.KV/Put'
+const LEASE_LOST = new KvorumError('ERR_KV_LEASE_LOST', 'the lease has expired')
+
+interface Rig {
+  readonly server: FakeServer
+  readonly db: KvorumClient
+}
+
+async function start(t: Test, options: Partial<ConnectOptions> = {}): Promise<Rig> {
+  const server = await FakeServer.start(t)
+  server.unary('kvorum.v1.Sessions/Open', () => ({ session: 2n ** 63n + 9n, lease: 5n, ttl: 60 }))
+  const db = await connect({ endpoints: server.endpoint, ...options })
+  t.teardown(() => db.close())
+  return { server, db }
+}
+
+const rejection = (promise: Promise<unknown>): Promise<unknown> => promise.catch((error: unknown) => error)
+
+/** Returns a signal that is aborted when the call reaches the server. */
+function abortedOnArrival(
+  server: FakeServer,
+  name: typeof PUT | 'etcdserverpb.KV/Range',
+  reason: Error,
+): AbortSignal {
+  const controller = new AbortController()
+  server.unary(name, () => (controller.abort(reason), 'silence'))
+  return controller.signal
+}
+
+for (const exactlyOnce of [true, false]) {
+  t.test(`a write in flight when its lease is lost may be applied (exactlyOnce: ${exactlyOnce})`, async t => {
+    const { server, db } = await start(t, { exactlyOnce })
+    const signal = abortedOnArrival(server, PUT, LEASE_LOST)
+    const error = await rejection(db.put('k', 'v', { signal }))
+    t.match(error, { code: 'ERR_KV_LEASE_LOST', outcome: 'unknown', retryable: false })
+    t.equal((error as Error).cause, LEASE_LOST)
+    t.equal(await rejection(db.put('k', 'v', { signal })), LEASE_LOST, 'this one was never sent')
+  })
+}
+
+t.test("aborted reads, and reasons of the program's own, are passed on unchanged", async t => {
+  const { server, db } = await start(t)
+  const reading = abortedOnArrival(server, 'etcdserverpb.KV/Range', LEASE_LOST)
+  t.equal(await rejection(db.get('k', { signal: reading })), LEASE_LOST)
+  const own = new Error('enough')
+  t.equal(await rejection(db.put('k', 'v', { signal: abortedOnArrival(server, PUT, own) })), own)
+})
