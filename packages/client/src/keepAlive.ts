@@ -18,8 +18,8 @@ export interface Renewal {
 interface Entry {
   readonly renewal: Renewal
   heardAt: number
-  /** When the oldest unanswered renewal was sent; null: all are answered. */
-  askedAt: number | null
+  /** When each unanswered renewal was sent, oldest first. Only a few fit into the TTL, after which the lease is lost. */
+  askedAt: number[]
   /** When to ask next. */
   askAt: number
   cancelTimer: () => void
@@ -59,7 +59,7 @@ export class KeepAlive {
     const entry: Entry = {
       renewal,
       heardAt,
-      askedAt: null,
+      askedAt: [],
       askAt: heardAt + ttlMs / 3,
       cancelTimer: () => undefined,
     }
@@ -109,7 +109,7 @@ export class KeepAlive {
     entry.askAt = now + entry.renewal.ttlMs / 3
     // The next stream asks for every lease as soon as it is there.
     if (this.#stream === null) return
-    entry.askedAt ??= now
+    entry.askedAt.push(now)
     this.#stream.write({ ID: entry.renewal.id })
   }
 
@@ -154,7 +154,7 @@ export class KeepAlive {
   #askAll(): void {
     const now = this.#transport.settings.clock.now()
     for (const entry of this.#entries.values()) {
-      entry.askedAt = null
+      entry.askedAt = []
       this.#ask(entry, now)
       this.#schedule(entry)
     }
@@ -167,8 +167,7 @@ export class KeepAlive {
       this.#lose(entry, `lease ${response.ID} has expired or was revoked`)
       return
     }
-    if (entry.askedAt !== null) entry.heardAt = Math.max(entry.heardAt, entry.askedAt)
-    entry.askedAt = null
+    entry.heardAt = entry.askedAt.shift() ?? entry.heardAt
     this.#schedule(entry)
   }
 }
