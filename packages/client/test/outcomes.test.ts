@@ -1,8 +1,12 @@
+import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { connect, KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/client'
+import { again } from '#src/recipes/place.js'
 import { FakeServer } from './fakeServer.js'
 
 const PUT = 'etcdserverpb.KV/Put'
+const LOST = { code: status.UNAVAILABLE, details: 'connection dropped' }
+const UNSENT = { code: status.UNAVAILABLE, details: 'No connection established' }
 const LEASE_LOST = new KvorumError('ERR_KV_LEASE_LOST', 'the lease has expired')
 
 interface Rig {
@@ -48,4 +52,21 @@ t.test("aborted reads, and reasons of the program's own, are passed on unchanged
   t.equal(await rejection(db.get('k', { signal: reading })), LEASE_LOST)
   const own = new Error('enough')
   t.equal(await rejection(db.put('k', 'v', { signal: abortedOnArrival(server, PUT, own) })), own)
+})
+
+t.test('a recipe that repeats a write remembers that an earlier attempt may have been applied', async t => {
+  const { server, db } = await start(t, { exactlyOnce: false, retry: { attemptsMax: 1 } })
+  const answers = [LOST]
+  server.unary(PUT, () => answers.shift() ?? UNSENT)
+  const write = (): Promise<unknown> => again(db, () => db.put('k', 'v'), undefined)
+  await t.rejects(write(), { code: 'ERR_KV_NOT_CONNECTED', outcome: 'unknown', retryable: false })
+  await t.rejects(write(), { code: 'ERR_KV_NOT_CONNECTED', outcome: 'notApplied', retryable: true })
+})
+
+t.test('it also remembers that if it is aborted before the next attempt', async t => {
+  const { server, db } = await start(t, { exactlyOnce: false })
+  server.unary(PUT, () => LOST)
+  const controller = new AbortController()
+  const write = (): Promise<unknown> => db.put('k', 'v').finally(() => controller.abort(LEASE_LOST))
+  await t.rejects(again(db, write, controller.signal), { code: 'ERR_KV_LEASE_LOST', outcome: 'unknown' })
 })

@@ -1,6 +1,6 @@
 import { concatBytes, utf8 } from '@kvorum/model'
 import { sleep } from '../clock.js'
-import { KvorumError } from '../error.js'
+import { inDoubt, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
@@ -89,13 +89,15 @@ export async function again<Result>(
   write: () => Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<Result> {
-  for (;;) {
+  for (let isRetry = false; ; isRetry = true) {
     try {
+      if (isRetry) await sleep(db.clock, AGAIN_MS, signal)
       return await write()
     } catch (error) {
-      if (!(error instanceof KvorumError) || error.outcome !== 'unknown' || error.code === 'ERR_KV_CLOSED')
-        throw error
-      await sleep(db.clock, AGAIN_MS, signal)
+      const isUnknown = error instanceof KvorumError && error.outcome === 'unknown'
+      // The failure of a retry says nothing about the attempts before it.
+      if (!isUnknown || error.code === 'ERR_KV_CLOSED' || error === signal?.reason)
+        throw isRetry ? inDoubt(error) : error
     }
   }
 }
