@@ -48,13 +48,20 @@ export class Queue {
   }
 
   /**
-   * Adds a job to the end of the queue. If a response is lost, it retries, and adds the job only if it is not in the
-   * queue.
+   * Adds a job to the end of the queue, at most once. Like `put`, it can reject with the outcome `unknown` if a response
+   * is lost; the job may then have been added.
    */
   async add(value: Bytes, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     const key = concatBytes(this.#jobs, utf8(newId(this.#db.clock)))
     const txn = { compares: [compare.missing(key)], success: [op.put(key, bytesOf('a job', value))] }
-    await untilKnown(this.#db, txn, options.signal)
+    const call = options.signal === undefined ? {} : { signal: options.signal }
+    try {
+      await this.#db.txn(txn, call)
+    } catch (error) {
+      if (!(error instanceof KvorumError) || !error.indeterminate) throw error
+      // A missing job must not be sent again: a worker may have finished it already.
+      if ((await this.#db.get(key, call).catch(() => null)) === null) throw error
+    }
   }
 
   /** Returns the number of unfinished jobs, including those that workers have taken. */
