@@ -248,7 +248,7 @@ export class KvorumClient extends Keyspace {
 
   /**
    * Ends all watches, stops renewing leases, and rejects pending calls with ERR_KV_CLOSED. Leases are not revoked: they
-   * expire after their TTL, along with any locks that depend on them, and their signals are not aborted.
+   * expire after their TTL, along with any locks that depend on them. Their signals are aborted immediately.
    */
   async close(): Promise<void> {
     this.#transport.close()

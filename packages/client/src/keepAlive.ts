@@ -13,6 +13,8 @@ export interface Renewal {
   /** When the request was sent that was last answered: from then on the server counts at least the ttl. */
   readonly heardAt: number
   readonly lost: (error: KvorumError) => void
+  /** Called if the client is closed while it is still renewing the lease. */
+  readonly closed: () => void
 }
 
 interface Entry {
@@ -78,7 +80,10 @@ export class KeepAlive {
 
   async close(): Promise<void> {
     this.#stopped = true
-    for (const id of this.#entries.keys()) this.remove(id)
+    for (const { renewal } of this.#entries.values()) {
+      this.remove(renewal.id)
+      renewal.closed()
+    }
     this.#stream?.cancel()
     await this.#running
   }

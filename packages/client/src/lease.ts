@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events'
-import { KvorumError } from './error.js'
+import { closedError, KvorumError } from './error.js'
 import type { KeepAlive } from './keepAlive.js'
 
 export interface LeaseEvents {
@@ -32,12 +32,26 @@ export class Lease extends EventEmitter<LeaseEvents> {
     this.ttl = ttl
     this.#keepAlive = keepAlive
     this.#revoke = revoke
-    keepAlive.add({ id, ttlMs: ttl * 1_000, heardAt: grantedAt, lost: error => this.#markLost(error) })
+    keepAlive.add({
+      id,
+      ttlMs: ttl * 1_000,
+      heardAt: grantedAt,
+      lost: error => this.#markLost(error),
+      closed: () => this.abortSignal(closedError()),
+    })
   }
 
-  /** Aborted when the lease is lost, with the error as reason. Use it for work that must not outlive the lease. */
+  /**
+   * Aborted with ERR_KV_LEASE_LOST when the lease is lost, and with ERR_KV_CLOSED when the client is closed. Use it for
+   * work that must not outlive the lease. Not aborted by or after `release` or `revoke`.
+   */
   get signal(): AbortSignal {
     return this.#lost.signal
+  }
+
+  /** Stops the work that depends on the lease, without reporting the lease as lost. @internal */
+  abortSignal(reason: KvorumError): void {
+    this.#lost.abort(reason)
   }
 
   #markLost(error: KvorumError): void {

@@ -143,7 +143,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     let ended: { readonly cause: unknown } | null = closing.aborted ? { cause: closing.reason } : null
     const abort = (): void => {
       // Whoever closes the client ends its watches: a loop that nobody awaits must not fail for that.
-      if (signal?.aborted === true) ended ??= { cause: signal.reason }
+      if (signal?.aborted === true && !closing.aborted) ended ??= { cause: signal.reason }
       this.#stop.abort()
       this.#stream?.cancel()
     }

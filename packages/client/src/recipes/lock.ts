@@ -31,8 +31,8 @@ export class Lock {
   }
 
   /**
-   * Aborted when the lock's lease is lost or may have expired, after which others can acquire the lock. Not aborted by
-   * `release`, by closing the client, or if another client deletes the lock's key.
+   * Aborted when the lock's lease is lost or may have expired, or when the client is closed; others can then acquire
+   * the lock. Not aborted by `release`, or if another client deletes the lock's key.
    */
   get signal(): AbortSignal {
     return this.#lease.signal

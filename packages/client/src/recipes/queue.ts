@@ -86,11 +86,13 @@ export class Queue {
     }
   }
 
-  /** Releases all unfinished jobs that were taken through this object. */
+  /** Releases all unfinished jobs that were taken through this object, and aborts their signals. */
   async close(): Promise<void> {
-    const lease = this.#lease
+    const held = this.#lease
     this.#lease = null
-    await (await lease?.catch(() => null))?.revoke()
+    const lease = await held?.catch(() => null)
+    lease?.abortSignal(new KvorumError('ERR_KV_CLOSED', 'the queue is closed'))
+    await lease?.revoke()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -129,7 +131,7 @@ export class Queue {
 /** A job that this client has taken. No other worker can take it until it is released or its lease is lost. */
 export class Job {
   readonly value: Uint8Array
-  /** Aborted when the job's lease is lost, after which another worker may take the job. */
+  /** Aborted when the job's lease is lost, or its queue or client is closed. Another worker may then take the job. */
   readonly signal: AbortSignal
   readonly #db: Keyspace
   readonly #key: Uint8Array
