@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js'
-import t from 'tap'
-import { connect } from '@kvorum/client'
-import { FakeServer } from './fakeServer.js'
+import t, { type Test } from 'tap'
+import { connect, type Queue } from '@kvorum/client'
+import { FakeServer, until, type UnaryAnswer } from './fakeServer.js'
 
 const HEADER = { cluster_id: 1n, member_id: 1n, revision: 5, raft_term: 1 }
 const TXN = 'etcdserverpb.KV/Txn'
@@ -54,3 +54,53 @@ t.test('a job is not added again after a lost response', async t => {
   t.equal(server.count(TXN), 1)
   await t.resolves(add([JOB]), 'it is still in the queue')
 })
+
+interface Claims {
+  readonly queue: Queue
+  /** The value of the claim on the only job; null if there is none. */
+  token: string | null
+}
+
+/** `respond` gets a function that applies the transaction, and the number of transactions so far. */
+async function serveClaims(
+  t: Test,
+  respond: (apply: () => UnaryAnswer<typeof TXN>, count: number) => UnaryAnswer<typeof TXN>,
+): Promise<Claims> {
+  const server = await FakeServer.start(t)
+  const client = await connect({ endpoints: server.endpoint, retry: { attemptsMax: 1 } })
+  t.teardown(() => client.close())
+  const claims: Claims = { queue: client.queue('mail'), token: null }
+  server.unary('etcdserverpb.Lease/LeaseGrant', () => ({ ID: 7n, TTL: 600 }))
+  server.unary('etcdserverpb.KV/Range', ({ key }) => ({
+    header: HEADER,
+    kvs: String(key) === 'mail/jobs/' ? [JOB] : [],
+  }))
+  server.unary(TXN, ({ compare: [condition], success: [operation] }) =>
+    respond(() => {
+      if (operation!.request_put) claims.token = String(operation!.request_put.value)
+      else if (String(condition!.value) === claims.token) claims.token = null
+      return { header: HEADER, succeeded: true }
+    }, server.count(TXN)),
+  )
+  return claims
+}
+
+t.test('a take that is aborted while it claims a job gives the job back', async t => {
+  const enough = new AbortController()
+  const claims = await serveClaims(t, apply => (enough.abort(new Error('enough')), apply()))
+  await t.rejects(claims.queue.take({ signal: enough.signal }), { message: 'enough' })
+  await until(() => claims.token === null, 'the claim is withdrawn')
+})
+
+t.test(
+  'a take that fails after a lost response gives the job back once the server can be reached',
+  async t => {
+    const unsent = { code: status.UNAVAILABLE, details: 'No connection established' }
+    const claims = await serveClaims(t, (apply, count) => {
+      if (count === 1) return (apply(), LOST)
+      return count <= 4 ? unsent : apply()
+    })
+    await t.rejects(claims.queue.take(), { code: 'ERR_KV_NOT_CONNECTED' })
+    await until(() => claims.token === null, 'the claim is withdrawn')
+  },
+)

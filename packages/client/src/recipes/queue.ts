@@ -1,5 +1,6 @@
 import { concatBytes, fromUtf8, toKeyString, utf8 } from '@kvorum/model'
-import { newId } from '../clock.js'
+import { backoffMs, RETRY_DEFAULT } from '../backoff.js'
+import { newId, sleep } from '../clock.js'
 import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
 import type { Fence } from '../fence.js'
@@ -8,7 +9,7 @@ import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
-import { compare, op, type Comparison } from '../txn.js'
+import { compare, op, type Comparison, type TxnResult } from '../txn.js'
 import { nextChange } from './changes.js'
 import { folderOf, leaseFor, untilKnown } from './place.js'
 
@@ -69,7 +70,10 @@ export class Queue {
     return this.#db.count({ prefix: this.#jobs })
   }
 
-  /** Takes the oldest available job, waiting until there is one. */
+  /**
+   * Takes the oldest available job, waiting until there is one. If it rejects while it is claiming a job, that job is
+   * returned to the queue in the background.
+   */
   async take(options: { readonly signal?: AbortSignal } = {}): Promise<Job> {
     for (;;) {
       const taken = await this.#db.range({ prefix: this.#taken }, { ...options, keysOnly: true })
@@ -102,6 +106,7 @@ export class Queue {
   /** Null: somebody else was quicker. */
   async #claim(entry: Entry, signal: AbortSignal | undefined): Promise<Job | null> {
     const lease = await this.#currentLease()
+    signal?.throwIfAborted()
     const key = concatBytes(this.#taken, entry.key.subarray(this.#jobs.length))
     // Tells whose claim is there when the first answer has got lost.
     const token = newId(this.#db.clock)
@@ -110,12 +115,34 @@ export class Queue {
       success: [op.put(key, token, { lease })],
       failure: [op.get(key)],
     }
-    const { succeeded, revision, results } = await untilKnown(this.#db, txn, signal)
+    // The signal does not cancel the request: a canceled claim could be applied after it has been withdrawn.
+    const claiming = untilKnown(this.#db, txn, undefined)
+    const { succeeded, revision, results } = await unlessAborted(claiming, signal).catch((error: unknown) => {
+      this.#withdraw(claiming, key, token, lease).catch(() => undefined)
+      throw error
+    })
     if (succeeded) return new Job(this.#db, entry, { key, revision }, lease.signal)
     const [found] = results
     const claim = found?.kind === 'range' ? found.entries[0] : undefined
     if (claim?.text() !== token) return null
     return new Job(this.#db, entry, { key, revision: claim.createRevision }, lease.signal)
+  }
+
+  /** A claim that no Job stands for would hide its job for as long as the lease is renewed. */
+  async #withdraw(
+    claiming: Promise<TxnResult>,
+    key: Uint8Array,
+    token: string,
+    { signal }: Lease,
+  ): Promise<void> {
+    if (!(await claiming.then(() => true, isIndeterminate))) return
+    const { clock } = this.#db
+    const txn = { compares: [compare.value({ key }, '=', token)], success: [op.delete(key)] }
+    for (let failures = 1; ; failures++) {
+      const result = await this.#db.txn(txn, { signal }).catch(() => null)
+      if (result !== null) return
+      await sleep(clock, backoffMs(RETRY_DEFAULT, failures, clock.random()), signal)
+    }
   }
 
   async #currentLease(): Promise<Lease> {
@@ -126,6 +153,18 @@ export class Queue {
     if (this.#lease === held) this.#lease = leaseFor(this.#db, this.#ttl)
     return this.#lease ?? this.#currentLease()
   }
+}
+
+const isIndeterminate = (error: unknown): boolean => error instanceof KvorumError && error.indeterminate
+
+/** Stops waiting for `work` when the signal is aborted; the work itself continues. */
+function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
+  if (signal === undefined) return work
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error)
+    signal.addEventListener('abort', abort, { once: true })
+    work.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject)
+  })
 }
 
 /** A job that this client has taken. No other worker can take it until it is released or its lease is lost. */
