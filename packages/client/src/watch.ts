@@ -100,9 +100,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   }
 
   /**
-   * The revision after the last one delivered, to pass as `from` to a new watch; null until something has been
-   * delivered. A revision counts as delivered from its first event on, so finish processing all of its events before
-   * you save this.
+   * The first revision that has not been delivered in full, to pass as `from` to a new watch; null until something has
+   * been delivered. If you stop partway through the events of one revision, the new watch delivers all of them again.
    */
   get resumeRevision(): number | null {
     return this.#handedOut === null ? null : this.#handedOut + 1
@@ -122,7 +121,12 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined> {
-    for await (const batch of this.batches()) yield* batch.events
+    for await (const { revision, events } of this.batches()) {
+      for (const event of events) {
+        this.#handedOut = event === events.at(-1) ? revision : revision - 1
+        yield event
+      }
+    }
   }
 
   async close(): Promise<void> {

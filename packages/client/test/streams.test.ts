@@ -86,6 +86,20 @@ t.test('a watch tells whole revisions, from where it is asked', async t => {
   await until(() => history.streams[0]!.cancelled, 'breaking out ends the stream')
 })
 
+t.test('a watch that stops in the middle of a revision resumes with that revision', async t => {
+  const server = await FakeServer.start(t)
+  serveHistory(server, 6)
+  const db = await clientOf(t, [server])
+  const resumeAfter = async (name: string): Promise<number | null> => {
+    const watcher = db.watch({ all: true }, { from: 3 })
+    for await (const { entry } of watcher) if (entry.name === name) break
+    return watcher.resumeRevision
+  }
+  t.equal(await resumeAfter('k3'), 4)
+  t.equal(await resumeAfter('k4'), 4, 'l4 has not been delivered')
+  t.equal(await resumeAfter('l4'), 5)
+})
+
 t.test('a running watch waits for a learner to be promoted; a new one is refused', async t => {
   const server = await FakeServer.start(t)
   const refusal = { code: status.FAILED_PRECONDITION, details: 'etcdserver: rpc not supported for learner' }
