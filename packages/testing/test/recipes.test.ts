@@ -1,4 +1,5 @@
 import t from 'tap'
+import type { ChangeBatch, KvorumClient } from '@kvorum/client'
 import { simulate } from '@kvorum/testing'
 
 const ONE_NODE = { seed: 1, nodes: 1 }
@@ -37,5 +38,37 @@ t.test('closing a queue aborts the signals of its jobs before others can take th
     t.match(await taken, { code: 'ERR_KV_CLOSED' })
     await queue.add('parcel')
     t.equal((await queue.take()).signal.aborted, false, 'the queue can be used again')
+  })
+})
+
+/** Starts to read a stream in which each key under a/ is a batch of its own. */
+async function readChanges(
+  db: KvorumClient,
+  count: number,
+): Promise<AsyncGenerator<ChangeBatch, void, undefined>> {
+  const stream = db.changeStream('s', { prefix: 'a/' })
+  await stream.moveTo((await db.put('start', '')).revision)
+  for (let at = 0; at < count; at++) await db.put(`a/${at}`, '')
+  return stream[Symbol.asyncIterator]()
+}
+
+t.test('a change stream delivers no buffered batches after it has lost its lock', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const batches = await readChanges(db, 3)
+    await batches.next()
+    const { entries } = await db.range({ prefix: 's/consumer/' })
+    await db.revokeLease(entries[0]!.lease)
+    await clock.sleep(10_000)
+    await t.rejects(batches.next(), { code: 'ERR_KV_LEASE_LOST' })
+  })
+})
+
+t.test('a change stream delivers no buffered batches after its client is closed', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const batches = await readChanges(db, 3)
+    await batches.next()
+    await clock.sleep(1_000)
+    await db.close()
+    t.equal((await batches.next()).done, true)
   })
 })

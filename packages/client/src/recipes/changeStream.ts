@@ -95,7 +95,10 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
           yield* this.#changes(reading, done + 1)
           return
         } catch (error) {
-          if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error
+          if (!(error instanceof KvorumError)) throw error
+          // Like a watch, the stream ends without an error when its client is closed.
+          if (error === lock.signal.reason && error.code === 'ERR_KV_CLOSED') return
+          if (error.code !== 'ERR_KV_COMPACTED') throw error
           // The keys that are left do not make up for the deletes that are gone.
           if (this.#options.only === 'delete') throw error
           done = null
@@ -141,6 +144,8 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   }
 
   #batch(reading: Reading, batch: WatchBatch, kind: ChangeBatch['kind']): ChangeBatch {
+    // The batch may have been buffered since before the lock was lost, and another process may be reading by now.
+    reading.signal.throwIfAborted()
     reading.handedOut = batch.revision
     return new ChangeBatch(batch, kind, () =>
       kind === 'keys' ? Promise.resolve() : this.#done(reading, batch.revision),
