@@ -72,3 +72,31 @@ t.test('a change stream delivers no buffered batches after its client is closed'
     t.equal((await batches.next()).done, true)
   })
 })
+
+t.test('concurrent calls of done never move the position of a change stream back', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const batches = await readChanges(db, 8)
+    const newestFirst: ChangeBatch[] = []
+    while (newestFirst.length < 8) newestFirst.unshift((await batches.next()).value!)
+    await Promise.all(newestFirst.map(batch => batch.done()))
+    const { modRevision: lastSave } = (await db.get('s/position'))!
+    const positions: number[] = []
+    for await (const { revision, entry } of db.watch('s/position', { from: 1 })) {
+      positions.push(Number(entry.text()))
+      if (revision === lastSave) break
+    }
+    t.same(
+      positions,
+      [...positions].sort((a, b) => a - b),
+    )
+    t.equal(positions.at(-1), newestFirst[0]!.revision)
+  })
+})
+
+t.test('a change stream keeps its lock until pending calls of done have finished', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const saves: Promise<void>[] = []
+    for await (const batch of await readChanges(db, 8)) if (saves.push(batch.done()) === 8) break
+    await t.resolves(Promise.all(saves))
+  })
+})

@@ -81,6 +81,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     const { signal: own } = this.#options
     const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
     const signal = own === undefined ? lock.signal : AbortSignal.any([own, lock.signal])
+    const reading: Reading = { lock, signal, handedOut: 0, marked: 0, done: 0, saving: Promise.resolve() }
     try {
       let done = await this.position()
       if (done === null && (this.#options.begin === 'now' || this.#options.only === 'delete')) {
@@ -88,7 +89,6 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
         // From here on nothing is left out, even if this process ends before the first change.
         await this.#save(lock, done)
       }
-      const reading: Reading = { lock, signal, handedOut: 0, done: 0 }
       for (;;) {
         try {
           done ??= yield* this.#existing(reading)
@@ -105,6 +105,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
         }
       }
     } finally {
+      await reading.saving
       await lock.release().catch(() => undefined)
     }
   }
@@ -152,11 +153,17 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     )
   }
 
-  /** Never goes back, in whatever order batches are done. */
-  async #done(reading: Reading, revision: number): Promise<void> {
-    if (revision <= reading.done) return
-    await this.#save(reading.lock, revision)
-    reading.done = Math.max(reading.done, revision)
+  /** Saves one position at a time: concurrent writes could be applied in any order, and move it back. */
+  #done(reading: Reading, revision: number): Promise<void> {
+    reading.marked = Math.max(reading.marked, revision)
+    const saved = reading.saving.then(async () => {
+      if (revision <= reading.done) return
+      const { marked } = reading
+      await this.#save(reading.lock, marked)
+      reading.done = marked
+    })
+    reading.saving = saved.catch(() => undefined)
+    return saved
   }
 
   #isOwn({ key }: Entry): boolean {
@@ -173,9 +180,13 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
 interface Reading {
   readonly lock: Lock
   readonly signal: AbortSignal
-  /** Revisions of the last batch that it got, and up to which everything is done. */
+  /** The revision of the last batch that it got. */
   handedOut: number
+  /** The highest revision that was marked as done, and the highest that has been saved. */
+  marked: number
   done: number
+  /** Resolves when all saves so far have finished or failed. */
+  saving: Promise<void>
 }
 
 const BEGINNINGS = { keys: 0, now: 1 } as const
