@@ -100,3 +100,15 @@ t.test('a change stream keeps its lock until pending calls of done have finished
     await t.resolves(Promise.all(saves))
   })
 })
+
+t.test('instances yields no partial list when the client is closed', async t => {
+  await simulate(ONE_NODE, async ({ db, connect, clock }) => {
+    await connect().register('api', { address: 'a:1' })
+    const lists = db.instances('api')
+    t.match((await lists.next()).value, [{ address: 'a:1' }])
+    const next = lists.next()
+    await clock.sleep(1_000)
+    await db.close()
+    t.same(await next, { done: true, value: undefined })
+  })
+})

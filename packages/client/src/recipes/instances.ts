@@ -40,15 +40,19 @@ function instanceIn({ value }: Entry): Instance[] {
   return [instance]
 }
 
-type View = AsyncGenerator<readonly Entry[], void, undefined>
+type View<End = void> = AsyncGenerator<readonly Entry[], End, undefined>
+type FolderView = View<'denied' | 'closed'>
 
 /** Views of several folders as one. A folder that the user may not read is left out, if there is another. */
 async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options: ViewOptions): View {
   const over = new AbortController()
   const signal = options.signal === undefined ? over.signal : AbortSignal.any([options.signal, over.signal])
-  const known = new Map<View, readonly Entry[] | null>()
-  const next = new Map<View, Promise<{ view: View; step: IteratorResult<readonly Entry[], void> }>>()
-  const ask = (view: View): void => {
+  const known = new Map<FolderView, readonly Entry[] | null>()
+  const next = new Map<
+    FolderView,
+    Promise<{ view: FolderView; step: Awaited<ReturnType<FolderView['next']>> }>
+  >()
+  const ask = (view: FolderView): void => {
     const asked = view.next().then(step => ({ view, step }))
     asked.catch(() => undefined)
     next.set(view, asked)
@@ -62,7 +66,7 @@ async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options:
     while (next.size > 0) {
       const { view, step } = await Promise.race(next.values())
       if (step.done === true) {
-        if (signal.aborted) return
+        if (signal.aborted || step.value === 'closed') return
         next.delete(view)
         known.delete(view)
       } else {
@@ -78,12 +82,14 @@ async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options:
   }
 }
 
-/** Ends without a word where its keys may not be read and there are others. */
-async function* allowedView(view: View, count: () => number): View {
+/** Returns why the view has ended. Being denied its keys is an error only if there is no other view. */
+async function* allowedView(view: View, count: () => number): FolderView {
   try {
     yield* view
+    return 'closed'
   } catch (error) {
     const isDenied = error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
     if (!isDenied || count() <= 1) throw error
+    return 'denied'
   }
 }
