@@ -4,6 +4,7 @@ import t, { type Test } from 'tap'
 import { ERRORS } from '@kvorum/protocol'
 import { systemClock } from '#src/clock.js'
 import { FakeServer, until } from './fakeServer.js'
+import { ManualClock } from './manualClock.js'
 
 const LOST = { code: status.UNAVAILABLE, details: 'connection dropped' }
 const REFUSED = { code: status.INVALID_ARGUMENT, details: 'etcdserver: key not found' }
@@ -203,3 +204,16 @@ t.test(
     t.equal(fake.count(OPEN), 1)
   },
 )
+
+t.test('a write that insists on a session is not sent if its time runs out before it has one', async t => {
+  const clock = new ManualClock()
+  const { db, fake, tags } = await rigged(t, [], { exactlyOnce: true, clock })
+  fake.unary(OPEN, () => 'silence')
+  const unsent = { code: 'ERR_KV_DEADLINE_EXCEEDED', outcome: 'notApplied', retryable: true }
+  const write = db.put('k', 'v', { timeoutMs: 500 })
+  await until(() => fake.count(OPEN) === 1, 'the request for a session')
+  clock.advance(500)
+  await t.rejects(write, unsent)
+  await t.rejects(db.put('k', 'v', { timeoutMs: 0 }), unsent)
+  t.strictSame(tags, [])
+})

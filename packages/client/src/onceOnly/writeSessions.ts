@@ -57,11 +57,14 @@ export class WriteSessions {
     return this.#leases.has(id)
   }
 
-  /** The place of another write; null: it is a plain one, or its time is up. A promise only if the write has to wait. */
+  /**
+   * The place of another write; null: it is a plain one, or it was aborted. A promise only if there is no place at once.
+   * Rejects if the write must have a session and gets none in time.
+   */
   begin(now: number, deadline: number, { signal }: CallOptions): Place | null | Promise<Place | null> {
     this.#replaceSlow()
-    if (now < this.#plainUntil || now >= deadline || signal?.aborted === true) return null
-    return this.#freePlace() ?? this.#waitForPlace(deadline, signal)
+    if (now < this.#plainUntil || signal?.aborted === true) return null
+    return (now < deadline ? this.#freePlace() : null) ?? this.#waitForPlace(deadline, signal)
   }
 
   #freePlace(): Place | null {
@@ -82,6 +85,8 @@ export class WriteSessions {
       // Those who come next need not wait in vain as well.
       if (clock.now() >= until && patience === PATIENCE_MS) this.#doWithout()
     }
+    const needsSession = this.#insistence === 'always' && clock.now() >= this.#plainUntil
+    if (needsSession && signal?.aborted !== true) throw noSessionInTime()
     return null
   }
 
@@ -159,6 +164,11 @@ export class WriteSessions {
     this.#slow = [...this.#slow, session]
   }
 }
+
+const noSessionInTime = (): KvorumError =>
+  new KvorumError('ERR_KV_DEADLINE_EXCEEDED', 'no session for the write: the call timed out', {
+    retryable: true,
+  })
 
 /** What failed was to open a session: the write itself has not been sent. */
 const notSent = (error: KvorumError): KvorumError =>
