@@ -112,3 +112,21 @@ t.test('instances yields no partial list when the client is closed', async t => 
     t.same(await next, { done: true, value: undefined })
   })
 })
+
+t.test('transact runs again if its own revision is compacted, but not for any other compaction', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const { revision } = await db.put('a', '1')
+    let runs = 0
+    await db.transact(async tx => {
+      await tx.get('a')
+      if (++runs === 1) await db.compact((await db.put('b', '2')).revision)
+      await tx.get('b')
+    })
+    t.equal(runs, 2)
+    const readOld = db.transact(async () => {
+      if (++runs > 3) throw new Error('it ran again')
+      await db.get('a', { revision })
+    })
+    await t.rejects(readOld, { code: 'ERR_KV_COMPACTED' })
+  })
+})

@@ -21,6 +21,7 @@ export class Transaction {
   #revision: Promise<number> | null = null
   readonly #read = new Map<string, Entry | null>()
   readonly #written = new Map<string, { readonly value: Uint8Array | null; readonly operation: Operation }>()
+  #isCompacted = false
 
   /** @internal */
   constructor(db: Keyspace, options: CallOptions) {
@@ -43,12 +44,20 @@ export class Transaction {
   }
 
   async #fetch(key: Uint8Array): Promise<RangeResult> {
-    if (this.#revision !== null)
-      return this.#db.range({ key }, { ...this.#options, revision: await this.#revision })
+    if (this.#revision !== null) return this.#fetchAt(key, await this.#revision)
     const first = this.#db.range({ key }, this.#options)
     this.#revision = first.then(({ revision }) => revision)
     this.#revision.catch(() => (this.#revision = null))
     return first
+  }
+
+  async #fetchAt(key: Uint8Array, revision: number): Promise<RangeResult> {
+    try {
+      return await this.#db.range({ key }, { ...this.#options, revision })
+    } catch (error) {
+      this.#isCompacted ||= isCompaction(error)
+      throw error
+    }
   }
 
   put(key: Bytes, value: Bytes, options: { readonly lease?: bigint | { readonly id: bigint } } = {}): void {
@@ -60,6 +69,11 @@ export class Transaction {
   delete(key: Bytes): void {
     const bytes = bytesOf('a key', key)
     this.#written.set(toKeyString(bytes), { value: null, operation: op.delete({ key: bytes }) })
+  }
+
+  /** Whether a read has failed because the transaction's revision was compacted. @internal */
+  get isCompacted(): boolean {
+    return this.#isCompacted
   }
 
   /** What was read must not have changed since. @internal */
@@ -77,6 +91,9 @@ export class Transaction {
 
 const unwritten = (key: Uint8Array, value: Uint8Array): Entry =>
   new Entry({ key, value, create_revision: 0, mod_revision: 0, version: 0, lease: 0n })
+
+const isCompaction = (error: unknown): boolean =>
+  error instanceof KvorumError && error.code === 'ERR_KV_COMPACTED'
 
 const PAUSES = { attemptsMax: Infinity, initialMs: 2, maxMs: 250 }
 
@@ -112,7 +129,7 @@ async function attempt<Result>(
   try {
     return { value: await work(tx) }
   } catch (error) {
-    if (error instanceof KvorumError && error.code === 'ERR_KV_COMPACTED') return null
+    if (tx.isCompacted && isCompaction(error)) return null
     throw error
   }
 }
