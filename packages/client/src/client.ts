@@ -255,6 +255,13 @@ export class KvorumClient extends Keyspace {
     await this.#keepAlive.close()
   }
 
+  /** The signal may outlive the client, and must not keep it in memory. @internal */
+  closeOnAbort(signal: AbortSignal): void {
+    const close = (): void => void this.close()
+    signal.addEventListener('abort', close)
+    this.#transport.closing.addEventListener('abort', () => signal.removeEventListener('abort', close))
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
@@ -267,8 +274,7 @@ export class KvorumClient extends Keyspace {
 export async function connect(options: AnyConnectOptions): Promise<KvorumClient> {
   options.signal?.throwIfAborted()
   const client = new KvorumClient(options)
-  const abort = (): void => void client.close()
-  options.signal?.addEventListener('abort', abort, { once: true })
+  if (options.signal !== undefined) client.closeOnAbort(options.signal)
   try {
     await client.ready()
     options.signal?.throwIfAborted()

@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events'
 import { constants, createServer as createHttp2 } from 'node:http2'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
@@ -409,6 +410,20 @@ t.test('the library says by these texts that it sent nothing', async t => {
   for (const socket of taken) socket.destroy()
   listener.close()
 })
+
+t.test(
+  'the signal of connect closes the client, and keeps no listener once the client is closed',
+  async t => {
+    const server = await FakeServer.start(t)
+    const controller = new AbortController()
+    const { signal } = controller
+    await (await clientOf(t, [server], { signal })).close()
+    t.equal(getEventListeners(signal, 'abort').length, 0)
+    const db = await clientOf(t, [server], { signal })
+    controller.abort()
+    t.match(await failure(db.get('k')), { code: 'ERR_KV_CLOSED' })
+  },
+)
 
 t.test('connecting', async t => {
   const server = await FakeServer.start(t)
