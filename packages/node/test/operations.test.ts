@@ -3,6 +3,7 @@ import { encodeShardCommand, NO_LEASE, pointRange, utf8, type ClientRequest, typ
 import { statusOf } from '@kvorum/node'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, put } from './requests.js'
+import { heldLocks, revisionOf, threeShards } from './threeShards.js'
 
 const putOf = (key: string, value: string): Op => ({
   kind: 'put',
@@ -50,6 +51,18 @@ t.test('what is done to keys is counted on every member, reads where they are se
   t.strictSame([countsOf(first)['mvccKeys'], countsOf(other)['mvccKeys']], [3, 3])
   ask({ kind: 'compact', revision, physical: true })
   t.equal(countsOf(first)['mvccCompactedVersions'], 2, 'what was overwritten, and what was deleted')
+})
+
+t.test('a transaction over several shards is counted as it is with one', async t => {
+  const removeMany: Op = { kind: 'delete', range: { start: utf8('b'), end: utf8('w') }, prevKv: false }
+  const success = [putOf('a', '1'), putOf('x', '22'), removeMany]
+  for (const cluster of [new MiniCluster(), threeShards()]) {
+    revisionOf(cluster.ask(cluster.nodes[0]!, write({ kind: 'txn', compares: [], success, failure: [] })))
+    cluster.until(() => heldLocks(cluster) === 0)
+    cluster.run(100)
+    for (const node of cluster.nodes)
+      t.has(countsOf(node), { mvccPuts: 2, mvccPutBytes: 5, mvccDeletes: 1, mvccTxns: 1 })
+  }
 })
 
 t.test('watchers are counted', async t => {

@@ -18,6 +18,7 @@ import type { Reader } from '../reads/reader.js'
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
 import type { EntryWrites } from '../state/entryWrites.js'
+import { countPart } from './countPlan.js'
 import { leavesOf, openRun, type Plan, runPlan } from './txn.js'
 
 /**
@@ -65,7 +66,8 @@ function writesOf(plan: Plan, range: KeyRange): Plan {
 /** Carries out the part in an entry whose revision is the transaction's. */
 export function* writePart(entry: EntryWrites, view: View, op: Op, branches: readonly boolean[]): Step<void> {
   const { machine, revision } = entry
-  const plan = writesOf(planBranches(op, branches), machine.range)
+  const whole = planBranches(op, branches)
+  const plan = writesOf(whole, machine.range)
   // Not the newest state: half of a long part may be there already, from before a crash.
   let before = revision - 1
   // Otherwise its locked keys are as they were then, and no put meets the key of another: older versions need not be fetched.
@@ -74,6 +76,7 @@ export function* writePart(entry: EntryWrites, view: View, op: Op, branches: rea
   const source = { view, revision: before, compactRevision: machine.compactRevision }
   const written = yield* runPlan(openRun(source, plan, entry, Infinity), plan)
   assert(written.ok, () => 'a part that only writes was refused')
+  countPart(machine.counts, whole, machine.range)
 }
 
 /**
