@@ -4,6 +4,7 @@ import { createCompactionDuty, moveTarget } from '#src/upkeep/autoCompaction.js'
 import type { AutoCompaction } from '#src/state/maintenance.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { leader, put } from './requests.js'
+import { revisionOf, threeShards } from './threeShards.js'
 
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE
@@ -121,3 +122,19 @@ t.test('it goes on when the leader is gone, and a client’s compaction is in no
   t.equal(next.notes.filter(text => text.includes('--auto-compaction-retention')).length, notes)
   t.ok(rest.every(node => compactRevisionOf(node) === 41))
 })
+
+for (const led of [1, 2]) {
+  t.test(`it reaches shards elsewhere when the meta group's leader has only shard ${led}`, async t => {
+    const cluster = threeShards({ replicas: 1, maintenance: SECOND })
+    const [node, holder] = [cluster.leaderOf(led)!, cluster.leaderOf(3)!]
+    cluster.ask(cluster.leaderOf(0)!, { kind: 'moveLeader', to: node.id })
+    cluster.until(() => cluster.leaderOf(0) === node)
+    t.strictSame(new Set(node.state.groups.keys()), new Set([0, led]))
+    const revision = revisionOf(cluster.ask(holder, put('x', 'v')))
+    const shard = holder.state.groups.get(groupId(3))!.machine.shard!
+    cluster.run(900)
+    t.ok(shard.compactRevision < revision, 'not before the retention has passed')
+    cluster.run(2_000)
+    t.equal(shard.compactRevision, revision)
+  })
+}

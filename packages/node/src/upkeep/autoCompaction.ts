@@ -1,11 +1,12 @@
 import { LIMITS, META_GROUP, TRUSTED, type Millis, type Revision } from '@kvorum/model'
 import { openCall } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
+import { standAtCurrent } from '../reads/standing.js'
 import { staysOnlyShard } from '../revisions/denseSwitch.js'
 import { isUnchecked } from '../state/checking.js'
 import type { AutoCompaction } from '../state/maintenance.js'
 import { inOracleMode, leads, metaOf } from '../state/membership.js'
-import { note, type NodeState, type Turn } from '../state/state.js'
+import { note, type Group, type NodeState, type Turn } from '../state/state.js'
 
 /**
  * Compaction without anybody asking, at the times and to the revisions that etcd has:
@@ -27,9 +28,19 @@ export interface CompactionDuty {
   notes: { readonly at: Millis; readonly revision: Revision }[]
   /** What should be compacted by now. Asked for again until it is. */
   target: Revision
+  /** Where some shards are on other members: how far all of them were when last asked, and when they may be asked again. */
+  resolved: Revision
+  askAt: Millis
 }
 
-export const createCompactionDuty = (): CompactionDuty => ({ lookAt: 0, compactAt: 0, notes: [], target: 0 })
+export const createCompactionDuty = (): CompactionDuty => ({
+  lookAt: 0,
+  compactAt: 0,
+  notes: [],
+  target: 0,
+  resolved: 0,
+  askAt: 0,
+})
 
 const HOUR_MS = 3_600_000
 const REVISIONS_EVERY_MS = 300_000
@@ -72,15 +83,16 @@ export function driveAutoCompaction(turn: Turn): void {
   // One revision counts for the whole cluster, and all of it is in the first shard while there is only one.
   const group = state.groups.get(state.shards.shards[0]!.group)
   const shard = group?.machine.shard ?? null
-  if (group === undefined || shard === null || group.machine.installing) return
-  if (group.quarantined !== null || isUnchecked(group)) return
-  const isOracle = inOracleMode(state)
-  moveTarget(compactions, autoCompaction, now, isOracle ? newestRevision(state) : shard.revision)
-  const { target } = compactions
-  if (isOracle) {
-    compactAll(turn, target)
+  if (group !== undefined && !isUsable(group)) return
+  if (inOracleMode(state)) {
+    moveTarget(compactions, autoCompaction, now, newestRevision(state))
+    compactAll(turn, compactions.target)
+    askOtherShards(turn)
     return
   }
+  if (group === undefined || shard === null) return
+  moveTarget(compactions, autoCompaction, now, shard.revision)
+  const { target } = compactions
   // Somebody else may have compacted further; and a corrupt cluster keeps what it has.
   if (target <= shard.compactRevision || shard.guard.corrupt || !leads(group)) return
   if (group.own.compact?.done === false || !staysOnlyShard(state, group)) return
@@ -88,10 +100,28 @@ export function driveAutoCompaction(turn: Turn): void {
   note(turn, 'info', 'Compacting old revisions (--auto-compaction-retention)', { revision: target })
 }
 
+const isUsable = (group: Group): boolean =>
+  group.machine.shard !== null &&
+  !group.machine.installing &&
+  group.quarantined === null &&
+  !isUnchecked(group)
+
 /** No shard has them all; what none has is newer than what is compacted. */
 function newestRevision(state: NodeState): Revision {
   const shards = [...state.groups.values()].map(({ machine }) => machine.shard?.revision ?? 0)
-  return Math.max(0, ...shards)
+  return Math.max(state.compactions.resolved, ...shards)
+}
+
+/** The shards on this member may be idle while others are written. The answer counts from the next look on. */
+function askOtherShards(turn: Turn): void {
+  const { compactions, groups, shards, options } = turn.state
+  const meta = groups.get(META_GROUP)
+  if (meta === undefined || !leads(meta) || turn.now < compactions.askAt) return
+  if (shards.shards.every(({ group }) => groups.has(group))) return
+  compactions.askAt = turn.now + options.electionTimeoutMs * 2
+  standAtCurrent(turn, compactions.askAt, (_, at) => {
+    compactions.resolved = Math.max(compactions.resolved, at?.revision ?? 0)
+  })
 }
 
 /** Of several shards: the meta group's leader asks for it, as a client would. */
