@@ -21,8 +21,8 @@ export function statusOf(
   const groups = [...state.groups.values()].map(statusOfGroup)
   const leader = metaLeader(state)
   const problems = problemsOf(state)
-  // Without a replica of the first shard: what was heard of all shards, and where the log of all members is.
-  const revision = shard === undefined ? state.seen.revision : newestRevision(state)
+  const revision = newestRevision(state)
+  // Without a replica of the first shard: where the log of all members is.
   const told = shard ?? meta
   const term = Math.max(headerTerm(state), state.seen.term)
   return {
@@ -62,9 +62,9 @@ export function statusOf(
   }
 }
 
-/** Of what this node has applied, in whichever shard. */
-function newestRevision({ groups }: NodeState): Revision {
-  let newest = 0
+/** Of what this node has applied, in whichever shard, and of what it has heard if some shards are elsewhere. */
+function newestRevision({ groups, shards, seen }: NodeState): Revision {
+  let newest = shards.shards.every(({ group }) => groups.has(group)) ? 0 : seen.revision
   for (const { machine } of groups.values()) newest = Math.max(newest, machine.shard?.revision ?? 0)
   return newest
 }

@@ -4,6 +4,7 @@ import { encodeMetaCommand } from '@kvorum/placement'
 import { statusOf } from '#src/status.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { leader, put } from './requests.js'
+import { revisionOf, threeShards } from './threeShards.js'
 
 const FIRST = groupId(1)
 
@@ -35,4 +36,25 @@ t.test('Status speaks of the log of the first shard, before and after it is spli
   t.ok(log() > before)
   cluster.ask(node, put('a', 'w'))
   t.ok(log() > before)
+})
+
+const revisionAt = ({ state }: MiniNode): number => statusOf(state, () => 0).header.revision
+
+t.test('Status is not behind a write that the member has acknowledged for a shard elsewhere', async t => {
+  const cluster = threeShards({ replicas: 1 })
+  for (const node of cluster.nodes) {
+    const revision = revisionOf(cluster.ask(node, put('x', 'v')))
+    t.equal(revisionAt(node), revision)
+  }
+})
+
+t.test('after a restart, Status has the revision of the shards that the member holds', async t => {
+  const cluster = threeShards({ replicas: 1, limits: { snapshotEntries: 1 } })
+  const node = cluster.leaderOf(3)!
+  const revision = revisionOf(cluster.ask(node, put('x', 'v')))
+  cluster.run(10_000)
+  node.kill()
+  node.restart()
+  cluster.until(() => statusOf(node.state, () => 0).ready)
+  t.equal(revisionAt(node), revision)
 })
