@@ -3,7 +3,7 @@ import { hasPhysicalCompaction } from '@kvorum/machine'
 import { groupId, type ClientRequest, type ClientResult } from '@kvorum/model'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { leader, put } from './requests.js'
-import { revisionOf, threeShards } from './threeShards.js'
+import { ledBy, revisionOf, threeShards } from './threeShards.js'
 
 /** A physical compaction may take far longer than other requests are given. */
 
@@ -57,3 +57,15 @@ for (const [where, create, choose] of CASES) {
     t.match(resultOf(cluster, node, id, DEADLINE_MS + 2_000), { ok: false, error: { outcome: 'unknown' } })
   })
 }
+
+t.test('it waits for a shard whose leader has begun the compaction by itself', async t => {
+  const cluster = threeShards()
+  ledBy(cluster, cluster.nodes[0]!)
+  const request = slowCompaction(cluster)
+  const node = followerOf(cluster)
+  // Its requests reach the shards after their leader has seen the compaction in the meta group's log.
+  const deliver = node.put.bind(node)
+  node.put = (input, delay) => deliver(input, input.kind === 'parcels' ? 20 : delay)
+  t.ok(resultOf(cluster, node, node.request(request, DEADLINE_MS), 300_000).ok)
+  t.notOk(hasPhysicalCompaction(leader(cluster).state.groups.get(groupId(1))!.machine.shard!))
+})

@@ -4,6 +4,7 @@ import {
   ok,
   type Entry,
   type Reply,
+  type Result,
   type Revision,
   type StoreAnswer,
   type StoreNeed,
@@ -24,7 +25,7 @@ import {
 } from '@kvorum/machine'
 import { applyMetaCommand, decodeMetaCommand, metaWrites, metaAuthRevision } from '@kvorum/placement'
 import { committedEntries, decodeConfig } from '@kvorum/raft'
-import { answerCall, failCall } from '../calls/calls.js'
+import { answerCall, failCall, type Call } from '../calls/calls.js'
 import { callMoved } from '../calls/moved.js'
 import { mapApplied } from '../calls/routing.js'
 import { enterApply } from '../calls/stages.js'
@@ -448,7 +449,7 @@ function answerProposal(
   const isOracle = group.machine.revisions.mode.kind === 'oracle'
   const header = { revision: applied?.revision ?? 0, term: isOracle ? oracleTerm(turn.state) : entry.term }
   if (applied === null) answerCall(turn, call, header, encodeReply({ kind: 'done' }))
-  else if (applied.result.ok && call.request.kind === 'compact' && call.request.physical) {
+  else if (awaitsRemoval(call, applied.result)) {
     group.compacting.waiting.push({ call, revision: applied.revision })
   } else if (applied.result.ok && call.request.kind === 'authFence') {
     answerFence(turn, group, call, header, applied.result.value)
@@ -459,4 +460,10 @@ function answerProposal(
   } else if (applied.result.ok) answerCall(turn, call, header, applied.result.value)
   else if (applied.result.error.code === 'staleRoute') callMoved(turn, group, call)
   else refuseWrite(turn, group, call, applied.result)
+}
+
+/** Where there are several shards, a leader may have compacted its own before the request arrives. The rows are not gone yet. */
+function awaitsRemoval({ request }: Call, result: Result<unknown>): boolean {
+  if (request.kind !== 'compact' || !request.physical) return false
+  return result.ok || (request.resolved === true && result.error.code === 'compacted')
 }
