@@ -7,6 +7,7 @@ import { splitBytesOf } from '#src/shards/splitView.js'
 import { shardMapProblem, type MetaState } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put } from './requests.js'
+import { revisionOf } from './threeShards.js'
 
 const balance: BalanceOptions = {
   ...DEFAULT_BALANCE,
@@ -72,6 +73,19 @@ t.test('a shard that grows too large is split in the middle of its bytes, and th
     'nothing more is to be split',
   )
   t.equal(pairs(cluster.ask(cluster.nodes[2]!, get(ALL))).length, keys.length)
+})
+
+t.test('a shard that was once too large because of one key is split when others fill it', async t => {
+  const cluster = new MiniCluster({ balance })
+  const node = cluster.nodes[0]!
+  for (let round = 0; round < 100; round++) revisionOf(cluster.ask(node, put('a', 'w'.repeat(3_000))))
+  const revision = revisionOf(cluster.ask(node, put('a', 'w')))
+  cluster.run(1_000)
+  t.ok(cluster.ask(node, { kind: 'compact', revision, physical: true }).ok)
+  t.equal(startsIn(cluster).length, 1)
+  for (const key of keys) revisionOf(cluster.ask(node, put(key, 'v'.repeat(744))))
+  cluster.run(3_000)
+  t.match(startsIn(cluster), ['', /^key-1[4-9]$/])
 })
 
 t.test('a shard of which a hand-made split has told too little is read, and split', async t => {

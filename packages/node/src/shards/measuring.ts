@@ -26,12 +26,12 @@ interface Measurement {
 
 /** Half of a shard that was not too large may have all of it; so may be too large what counts half of it. */
 const DOUBTFUL_SHARE = 0.5
-/** What cannot be split (it is one key), or has not been, is read again when it has grown by this. */
+/** What cannot be split (it is one key), or has not been, is read again when it has grown or shrunk by this. */
 const READ_AGAIN_FACTOR = 1.25
 /** The smaller half gets this share of the bytes at least: small keys beside a huge one are not worth a shard. */
 const LEAST_SHARE_OF_BYTES = 1 / 16
 
-/** As far as is known. The middle of one that is too large, unless it has grown too much since it was read. */
+/** As far as is known. The middle of one that is too large, unless it has changed too much since it was read. */
 export function bytesOf(
   { measured }: Measuring,
   { group, epoch, logicalBytes }: Machine,
@@ -44,7 +44,9 @@ export function bytesOf(
 }
 
 const isOutdated = (known: Measurement, bytes: number, bytesMax: number): boolean =>
-  known.bytes <= bytesMax || bytes > known.bytes * READ_AGAIN_FACTOR
+  known.bytes <= bytesMax ||
+  bytes > known.bytes * READ_AGAIN_FACTOR ||
+  bytes * READ_AGAIN_FACTOR < known.bytes
 
 /** `merges`: small shards are merged, so it also matters which ones only seem small or large. */
 export function driveMeasuring(turn: Turn, bytesMax: number, merges: boolean): void {
