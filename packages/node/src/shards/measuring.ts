@@ -1,5 +1,5 @@
 import { measureShard, type Machine } from '@kvorum/machine'
-import type { Epoch, GroupId } from '@kvorum/model'
+import type { Epoch, GroupId, Revision } from '@kvorum/model'
 import { middleOf } from '@kvorum/placement'
 import { leads } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
@@ -21,6 +21,8 @@ interface Measurement {
   readonly bytes: number
   /** What the shard counted when it was read: what has come since is added. */
   readonly counted: number
+  /** The last compaction that the count allowed for. */
+  readonly reclaimed: Revision
   readonly middle: Uint8Array | null
 }
 
@@ -67,9 +69,11 @@ export function driveMeasuring(turn: Turn, bytesMax: number, merges: boolean): v
 }
 
 /** A count that began too low stops at zero, so it no longer tells how much has been freed. */
-function isEstimated({ measured }: Measuring, { group, epoch, logicalBytes }: Machine): boolean {
+function isEstimated({ measured }: Measuring, { group, epoch, logicalBytes, reclaimed }: Machine): boolean {
   const known = measured.get(group)
-  return known?.epoch === epoch ? logicalBytes < known.counted / 4 : epoch > 1
+  if (known?.epoch !== epoch) return epoch > 1
+  const uncounted = reclaimed > known.reclaimed ? known.bytes - known.counted : 0
+  return logicalBytes < Math.max(known.counted, uncounted) / 4
 }
 
 function wantsMeasuring(measuring: Measuring, shard: Machine, bytesMax: number): boolean {
@@ -81,7 +85,7 @@ function wantsMeasuring(measuring: Measuring, shard: Machine, bytesMax: number):
 
 function measure(turn: Turn, group: Group, shard: Machine): void {
   const { measuring } = turn.state.loads
-  const { epoch, logicalBytes: counted, range } = shard
+  const { epoch, logicalBytes: counted, reclaimed, range } = shard
   const { reader, view } = takeReadView(turn, shard)
   measuring.busy = true
   runTask(turn, {
@@ -90,7 +94,7 @@ function measure(turn: Turn, group: Group, shard: Machine): void {
     step: measureShard(reader),
     done: (_, { bytes, points }) => {
       const total = { total: bytes, start: range.start, leastShare: LEAST_SHARE_OF_BYTES }
-      measuring.measured.set(group.id, { epoch, bytes, counted, middle: middleOf(points, total) })
+      measuring.measured.set(group.id, { epoch, bytes, counted, reclaimed, middle: middleOf(points, total) })
       measuring.busy = false
     },
     failed: () => {
