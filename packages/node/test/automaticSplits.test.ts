@@ -7,7 +7,7 @@ import { splitBytesOf } from '#src/shards/splitView.js'
 import { shardMapProblem, type MetaState } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put } from './requests.js'
-import { revisionOf } from './threeShards.js'
+import { revisionOf, threeShards } from './threeShards.js'
 
 const balance: BalanceOptions = {
   ...DEFAULT_BALANCE,
@@ -128,3 +128,15 @@ t.test('a shard with far more requests than the others is split where half of th
     load(40, ['k1', 'k2', 'k3', 'k4', 'k5', 'k6', 'k7', 'k8'])
   t.strictSame(startsIn(cluster), ['', 'b', 'c', 'k', 'k5', 'x'])
 })
+
+t.test(
+  'a shard that is busy with ever higher keys is not split, because one half would get all requests',
+  async t => {
+    const cluster = threeShards({ balance: { ...balance, splitBytes: 1e9 } })
+    for (let number = 1_000; number < 1_600; number++) {
+      cluster.nodes[0]!.request(put(`x${number}`, 'v'))
+      cluster.run(5)
+    }
+    t.strictSame(startsIn(cluster), ['', 'h', 'p'])
+  },
+)

@@ -11,9 +11,16 @@ export interface Demand {
   keys: Uint8Array[]
   /** One of so many requests is sampled. */
   stride: number
+  /** The key that halved the requests before these; null: there was none. */
+  readonly lastMiddle: Uint8Array | null
 }
 
-export const createDemand = (): Demand => ({ requests: 0, keys: [], stride: 1 })
+export const createDemand = (lastMiddle: Uint8Array | null = null): Demand => ({
+  requests: 0,
+  keys: [],
+  stride: 1,
+  lastMiddle,
+})
 
 /** Of what a shard's leader is asked. */
 export function noteDemand({ demand, revisions }: Group, request: ClientRequest): void {

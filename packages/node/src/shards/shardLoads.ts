@@ -1,9 +1,9 @@
-import { LIMITS, type GroupId, type Millis, type ShardLoad } from '@kvorum/model'
+import { compareBytes, LIMITS, type GroupId, type Millis, type ShardLoad } from '@kvorum/model'
 import { heatsAfter, middleOf, pointsOf, type Heats, type MetaState } from '@kvorum/placement'
 import { leads } from '../state/membership.js'
 import { sendTo, type Group, type Turn } from '../state/state.js'
 import type { BalanceOptions } from '../state/types.js'
-import { createDemand } from './demand.js'
+import { createDemand, type Demand } from './demand.js'
 import { bytesOf, driveMeasuring, type Measuring } from './measuring.js'
 import { splitBytesOf } from './splitView.js'
 
@@ -91,9 +91,14 @@ function loadOf(
   if (shard === null || !leads(group)) return []
   const { bytes, middle } = bytesOf(state.loads.measuring, shard, bytesMax)
   const { requests, keys } = demand
-  group.demand = createDemand()
   // Of the others nobody asks, and sorting the keys of all shards would take long.
   const points = requests < busyRequests ? [] : pointsOf(keys)
+  const requestsMiddle = middleOf(points, {
+    total: keys.length,
+    start: shard.range.start,
+    leastShare: LEAST_SHARE_OF_REQUESTS,
+  })
+  group.demand = createDemand(requestsMiddle)
   return [
     {
       group: group.id,
@@ -101,11 +106,14 @@ function loadOf(
       bytes,
       bytesMiddle: middle,
       requests,
-      requestsMiddle: middleOf(points, {
-        total: keys.length,
-        start: shard.range.start,
-        leastShare: LEAST_SHARE_OF_REQUESTS,
-      }),
+      requestsMiddle: staysInPlace(demand) ? requestsMiddle : null,
     },
   ]
+}
+
+/** Requests for ever higher keys, as in a queue, have left their middle behind by the time the shard is split there. */
+function staysInPlace({ keys, lastMiddle }: Demand): boolean {
+  if (lastMiddle === null) return false
+  const before = keys.filter(key => compareBytes(key, lastMiddle) < 0).length
+  return Math.min(before, keys.length - before) >= keys.length * LEAST_SHARE_OF_REQUESTS
 }
