@@ -1,6 +1,6 @@
 import t from 'tap'
 import { running } from './harness.js'
-import { ask, withHistory } from './keys.js'
+import { ask, openSession, withHistory } from './keys.js'
 
 const BYTES = { base64: '/wA=' }
 
@@ -128,4 +128,17 @@ t.test('a write of a session can be sent again', async t => {
     t.equal((await ask(server, 'GET', path.slice(0, 2))).headers.get('kvorum-version'), '1')
   }
   t.match(await ask(server, 'PUT', '/a', 'x', { 'kvorum-session': 'x' }), { status: 400 })
+})
+
+t.test('a retried write with several ETags in If-Match gets its first response', async t => {
+  await using server = await withHistory()
+  await ask(server, 'PUT', '/a', 'old')
+  const headers = { 'kvorum-session': `${await openSession(server)}:1:1`, 'if-match': '"1", "2"' }
+  for (const attempt of ['first', 'retry']) {
+    const put = await ask(server, 'PUT', '/a', 'new', headers)
+    t.strictSame([put.status, put.headers.get('etag')], [204, '"3"'], attempt)
+  }
+  for (const tags of ['"1", "2"', '"0", "2"', 'W/"3"'])
+    for (const path of ['/a', '/none'])
+      t.equal((await ask(server, 'PUT', path, 'x', { 'if-match': tags })).status, 412, `${path} ${tags}`)
 })

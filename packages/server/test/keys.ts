@@ -108,3 +108,9 @@ export function listen({ url }: Running, path: string, headers: Record<string, s
     close: () => request.destroy(),
   }
 }
+
+/** The ID of a new session, for the header `Kvorum-Session`. */
+export async function openSession({ url }: Running): Promise<string> {
+  const answer = await fetch(`${url}/kvorum/v1/session/open`, { method: 'POST', body: '{"ttl":600}' })
+  return ((await answer.json()) as { session: string }).session
+}

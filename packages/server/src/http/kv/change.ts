@@ -29,7 +29,6 @@ export async function changeKey(
 ): Promise<Result<Changed | Unchanged>> {
   const narrow = await narrowed(calls, key, condition)
   if (!narrow.ok) return narrow
-  if (narrow.value.kind === 'unmet') return ok(narrow.value)
   const look: Op = { request_range: { key, keys_only: true } }
   const compare = comparesOf(narrow.value, key)
   const answer = await transact(calls, { compare, success: [look, op], failure: [look] })
@@ -51,19 +50,21 @@ const changed = ({ responses, revision }: Transacted, existed: boolean | null): 
   revision,
 })
 
-/** Of several revisions that the key may be at, a transaction is asked for the one it is at. */
-async function narrowed(
-  calls: Calls,
-  key: Uint8Array,
-  condition: Condition,
-): Promise<Result<Condition | Unchanged>> {
+/** No key was last changed at revision 0. */
+const NEVER: Condition = { kind: 'oneOf', revisions: [0] }
+
+/**
+ * Of several revisions that the key may be at, a transaction is asked for the one it is at. If it is at none, the
+ * transaction is still sent: it may be a session's retry of the write that changed the key.
+ */
+async function narrowed(calls: Calls, key: Uint8Array, condition: Condition): Promise<Result<Condition>> {
   if (condition.kind !== 'oneOf' || condition.revisions.length === 1) return ok(condition)
   const found = await readKey(calls, key)
   if (!found.ok) return found
   const revision = found.value.kv?.mod ?? null
-  return revision !== null && holds(condition, revision)
-    ? ok({ kind: 'oneOf', revisions: [revision] })
-    : ok({ kind: 'unmet', found: found.value })
+  return ok(
+    revision !== null && holds(condition, revision) ? { kind: 'oneOf', revisions: [revision] } : NEVER,
+  )
 }
 
 export interface Transacted {
