@@ -289,3 +289,8 @@ t.test('over several shards', async t => {
   })
   t.match((await next).body, { events: [{ key: 'b' }, { key: 'y' }] })
 })
+
+t.test('a key that does not exist has no ETag, not even "0"', async t => {
+  await using server = await withHistory()
+  t.equal((await ask(server, 'PUT', '/a', 'x', { 'if-none-match': '"0"' })).status, 201)
+})

@@ -82,6 +82,7 @@ export function comparesOf(condition: Condition, key: Uint8Array): readonly Comp
     case 'oneOf':
       return [exists(NOT_EQUAL), ...condition.revisions.map(changedAt(EQUAL))]
     case 'noneOf':
-      return condition.revisions.map(changedAt(NOT_EQUAL))
+      // A transaction compares a missing key as revision 0.
+      return condition.revisions.filter(revision => revision > 0).map(changedAt(NOT_EQUAL))
   }
 }
