@@ -142,3 +142,10 @@ t.test('a retried write with several ETags in If-Match gets its first response',
     for (const path of ['/a', '/none'])
       t.equal((await ask(server, 'PUT', path, 'x', { 'if-match': tags })).status, 412, `${path} ${tags}`)
 })
+
+t.test('a malformed transaction with a time to live leaves no lease behind', async t => {
+  await using server = await running()
+  t.equal((await ask(server, 'POST', '', { if: [{ key: 'a' }], ttl: 600 })).status, 400)
+  const leases = await fetch(`${server.url}/v3/lease/leases`, { method: 'POST' })
+  t.notOk(((await leases.json()) as { leases?: unknown[] }).leases)
+})

@@ -70,9 +70,11 @@ async function postTransaction(exchange: Exchange): Promise<Answer> {
   const { calls, request, body } = exchange
   if (!mayBeMeant(request)) return problem('unsupportedMediaType', { detail: PAGES_SAY_JSON })
   const wish = TRANSACTION.read(jsonIn(body), '')
+  // May throw, so it comes before a lease is granted.
+  const compare = wish.if.map(compareMessage)
   const commit = (lease: LeaseId) =>
     transact(calls, {
-      compare: wish.if.map(compareMessage),
+      compare,
       success: wish.do.map(each => operationMessage(each, lease)),
       failure: wish.else.map(each => operationMessage(each, lease)),
     })
