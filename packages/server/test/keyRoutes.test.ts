@@ -1,4 +1,4 @@
-import { LIMITS } from '@kvorum/model'
+import { LIMITS, refuse } from '@kvorum/model'
 import t, { type Test } from 'tap'
 import { dial, running, until } from './harness.js'
 import { ask, compact, withHistory, type Answer } from './keys.js'
@@ -293,4 +293,12 @@ t.test('over several shards', async t => {
 t.test('a key that does not exist has no ETag, not even "0"', async t => {
   await using server = await withHistory()
   t.equal((await ask(server, 'PUT', '/a', 'x', { 'if-none-match': '"0"' })).status, 201)
+})
+
+t.test('a write whose lease was not granted in time was not applied', async t => {
+  await using server = await running()
+  server.node.request = () => Promise.resolve(refuse('timeout', { outcome: 'unknown' }))
+  const answer = await ask(server, 'PUT', '/a?ttl=600', 'x')
+  t.match(answer, { status: 503, body: { code: 'timeout', outcome: 'notApplied' } })
+  t.match((await ask(server, 'PUT', '/a', 'x')).body, { outcome: 'unknown' }, 'unlike one that was sent')
 })

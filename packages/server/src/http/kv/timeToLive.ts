@@ -16,7 +16,8 @@ export async function withTtl<Value>(
 ): Promise<Result<Value>> {
   if (ttl === null) return write(NO_LEASE)
   const granted = await grant(calls, ttl)
-  if (!granted.ok) return granted
+  // Whatever became of the lease, the write was never sent.
+  if (!granted.ok) return { ok: false, error: { ...granted.error, outcome: 'notApplied' } }
   const written = await write(granted.value)
   const isUnused = written.ok ? !hasWritten(written.value) : written.error.outcome === 'notApplied'
   if (isUnused) await calls.ask('etcdserverpb.Lease/LeaseRevoke', { ID: granted.value })
