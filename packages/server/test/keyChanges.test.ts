@@ -149,3 +149,15 @@ t.test('a client that does not read its events costs no more and no more memory'
   t.match(wire.heard(), /"code":"tooManyRequests"/)
   wire.socket.destroy()
 })
+
+t.test('waiting after a read at an old revision misses nothing', async t => {
+  await using server = await withHistory()
+  for (const value of ['old', 'new']) await ask(server, 'PUT', '/a', value)
+  const revisionOf = async (path: string): Promise<string | null> =>
+    (await ask(server, 'GET', path)).headers.get('kvorum-revision')
+  t.equal(await revisionOf('/a?prefix&rev=2'), '2')
+  t.equal(await revisionOf('/a?rev=1'), '1', 'before it was there')
+  const after = await revisionOf('/a?rev=2')
+  t.equal(after, '2')
+  t.match(await ask(server, 'GET', `/a?wait=1&after=${after}`), { status: 200, text: 'new' })
+})

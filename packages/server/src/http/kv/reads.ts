@@ -11,7 +11,7 @@ export const rangeFields = ({ start, end }: KeyRange): { key: Uint8Array; range_
   range_end: end ?? OPEN,
 })
 
-/** What was there, and how far the store was when it was read. */
+/** What was there, and the revision at which it was read. */
 export interface Found {
   readonly kv: KeyValue | null
   readonly revision: number
@@ -24,5 +24,5 @@ export async function readKey(calls: Calls, key: Uint8Array, at = 0, maxAgeMs = 
   if (!answer.ok) return answer
   const { reply, header } = answer.value
   if (reply.kind !== 'op' || reply.op.kind !== 'range') return refuse('internal')
-  return ok({ kv: reply.op.kvs[0] ?? null, revision: header.revision })
+  return ok({ kv: reply.op.kvs[0] ?? null, revision: at || header.revision })
 }
