@@ -161,3 +161,19 @@ t.test('waiting after a read at an old revision misses nothing', async t => {
   t.equal(after, '2')
   t.match(await ask(server, 'GET', `/a?wait=1&after=${after}`), { status: 200, text: 'new' })
 })
+
+t.test('a watch that the node cancels ends with the reason', async t => {
+  await using server = await running()
+  for (const [reason, code, status] of [
+    ['etcdserver: no leader', 'noLeader', 503],
+    ['rpc error: code = Unauthenticated desc = etcdserver: invalid auth token', 'authTokenInvalid', 401],
+    ['rpc error: code = InvalidArgument desc = etcdserver: user name is empty', 'userNameEmpty', 401],
+    ['rpc error: code = PermissionDenied desc = etcdserver: permission denied', 'permissionDenied', 403],
+  ] as const) {
+    const waiting = ask(server, 'GET', '/a?wait')
+    await watching(server, 1)
+    const [stream] = server.node.streams
+    stream!.deliver({ kind: 'canceled', header: server.node.header, watchId: 0, reason, compactRevision: 0 })
+    t.match(await waiting, { status, body: { code } }, code)
+  }
+})

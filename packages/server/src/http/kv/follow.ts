@@ -3,6 +3,7 @@ import {
   ok,
   refuse,
   watchResponseBytes,
+  type ErrorCode,
   type KeyRange,
   type KvError,
   type Result,
@@ -10,6 +11,7 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '@kvorum/model'
+import { ERRORS } from '@kvorum/protocol'
 import type { Edge } from '../../edge/edge.js'
 import type { StreamWire } from '../../edge/stream.js'
 import { streamOpener } from '../../edge/traced.js'
@@ -108,9 +110,15 @@ function openWatch(edge: Edge, out: StreamOut<unknown>): StreamIn<unknown> {
 function whyEnded(response: Extract<WatchResponse, { kind: 'refused' | 'canceled' }>): KvError {
   const { compactRevision, reason } = response
   if (compactRevision > 0) return refuse('compacted', { compactRevision }).error
-  // What ends a watch later is that its user may no longer see the keys.
-  return refuse(response.kind === 'refused' ? response.code : 'permissionDenied', { detail: reason }).error
+  return refuse(response.kind === 'refused' ? response.code : codeOf(reason), { detail: reason }).error
 }
+
+/** What ends a watch that has begun, other than that its user may no longer see the keys. */
+const ENDINGS: readonly ErrorCode[] = ['noLeader', 'authTokenInvalid', 'userNameEmpty']
+
+/** A cancellation carries only the text that etcd's clients get. */
+const codeOf = (reason: string): ErrorCode =>
+  ENDINGS.find(code => reason.endsWith(ERRORS[code].text)) ?? 'permissionDenied'
 
 /**
  * From where to follow: `after`, where it is neither compacted nor ahead of the store, and else from now on. The key or the
