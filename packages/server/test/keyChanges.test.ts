@@ -177,3 +177,13 @@ t.test('a watch that the node cancels ends with the reason', async t => {
     t.match(await waiting, { status, body: { code } }, code)
   }
 })
+
+t.test('pipelined requests leave no watch behind when their connection closes', async t => {
+  await using server = await running()
+  const wire = await dial(server.port)
+  for (const path of ['/kv/a?watch', '/kv/b?watch', '/kv/c?wait=600'])
+    wire.socket.write(`GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`)
+  await watching(server, 3)
+  wire.socket.destroy()
+  await t.resolves(watching(server, 0))
+})

@@ -1,3 +1,4 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { MalformedError, ok, refuse, type KvError, type Result } from '@kvorum/model'
 import type { Edge } from '../../edge/edge.js'
@@ -108,8 +109,7 @@ async function answerOf(
   reply: FastifyReply,
 ): Promise<Answer | null> {
   const { raw } = request
-  const gone = new AbortController()
-  reply.raw.once('close', () => gone.abort())
+  const signal = whenGone(raw, reply.raw)
   const query = record(operation.query).read(request.query, '?')
   const key = operation.path === '/kv/{key}' ? keyIn(request.originalUrl) : Buffer.alloc(0)
   const body = await bodyOf(edge, operation, request)
@@ -117,10 +117,10 @@ async function answerOf(
   edge.metrics.calls.received(body.value.length)
   const exchange: Exchange = {
     edge,
-    calls: callsOf(edge, logins, raw, gone.signal),
+    calls: callsOf(edge, logins, raw, signal),
     request: raw,
     listeners,
-    signal: gone.signal,
+    signal,
     key,
     path: request.params as Exchange['path'],
     body: body.value,
@@ -130,6 +130,17 @@ async function answerOf(
     },
   }
   return operation.handle(exchange, query)
+}
+
+function whenGone(request: IncomingMessage, response: ServerResponse): AbortSignal {
+  const gone = new AbortController()
+  const { socket } = request
+  response.once('close', () => gone.abort())
+  // A response that is queued behind another on its connection never emits 'close'.
+  request.once('close', () => {
+    if (socket.destroyed) gone.abort()
+  })
+  return gone.signal
 }
 
 const bodyOf = (edge: Edge, { body }: Operation, { raw }: FastifyRequest): Promise<Result<Buffer>> =>
