@@ -187,3 +187,19 @@ t.test('pipelined requests leave no watch behind when their connection closes', 
   wire.socket.destroy()
   await t.resolves(watching(server, 0))
 })
+
+t.test('a long poll that arrives while the server stops leaves no timers', async t => {
+  const timers = (): number => process.getActiveResourcesInfo().filter(kind => kind === 'Timeout').length
+  const before = timers()
+  const server = await running([], { graceMs: 20_000 })
+  let release = (): void => {}
+  server.node.held = new Promise(resolve => (release = resolve))
+  const reads = (): number => server.node.seen.filter(({ request }) => request.kind === 'read').length
+  const waiting = ask(server, 'GET', '/a?wait=5')
+  await until(() => reads() > 0, 'its read')
+  const stopped = server[Symbol.asyncDispose]()
+  release()
+  t.match(await waiting, { status: 503, body: { code: 'stopped' } })
+  await stopped
+  t.ok(timers() <= before, 'nothing keeps the process alive')
+})

@@ -77,6 +77,8 @@ async function firstNews(exchange: Exchange, stretch: Stretch, seconds: number):
       ended: refused,
     }
     const ask = follow(exchange, meta.value, stretch, follower, over.signal)
+    // Refused at once: nothing would clear the timers.
+    if (over.signal.aborted) return
     const later = (ms: number, act: () => void): void => {
       const timer = setTimeout(act, ms)
       over.signal.addEventListener('abort', () => clearTimeout(timer))
