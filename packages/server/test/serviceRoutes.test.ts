@@ -1,7 +1,8 @@
 import { request } from 'node:http'
+import { refuse } from '@kvorum/model'
 import t, { type Test } from 'tap'
 import { running, until, type Running } from './harness.js'
-import { ask, withHistory } from './keys.js'
+import { ask, openSession, withHistory } from './keys.js'
 import { PASSWORD, withUsers } from './users.js'
 
 interface Answer {
@@ -181,4 +182,24 @@ t.test('users see and change what they may read and write as keys', async t => {
   t.equal((await send(server, 'GET', '/w', undefined, as('reader'))).status, 403)
   t.strictSame(idsOf(await send(server, 'GET', '/w', undefined, as('root'))), ['1'])
   t.match(await send(server, 'GET', '/w', undefined, as('writer')), { status: 200, body: { instances: [] } })
+})
+
+t.test('a registration in a session ends although somebody else writes the instance meanwhile', async t => {
+  await using server = await withHistory()
+  const headers = { 'kvorum-session': `${await openSession(server)}:1:1` }
+  const { node } = server.server
+  const pass = node.request.bind(node)
+  let writes = 0
+  node.request = async (asked, options) => {
+    if (asked.kind !== 'write') return pass(asked, options)
+    if (++writes > 20) return refuse('tooManyRequests')
+    if (writes === 1) await send(server, 'PUT', '/a/1', { address: '10.0.0.8:1' })
+    return pass(asked, options)
+  }
+  for (const attempt of ['first', 'retry'])
+    t.equal((await send(server, 'PUT', '/a/1', { address }, headers)).status, 204, attempt)
+  t.match((await send(server, 'GET', '/a')).body, { instances: [{ address }] })
+  const used = { 'kvorum-session': headers['kvorum-session'].replace(':1:', ':2:') }
+  await ask(server, 'PUT', '/b', 'x', { 'if-match': '*', ...used })
+  t.match(await send(server, 'PUT', '/a/1', { address }, used), { status: 400, body: { detail: /sequence/ } })
 })

@@ -90,17 +90,23 @@ async function write(
   instance: ServiceInstance,
   lease: LeaseId,
 ): Promise<Result<Changed>> {
-  for (let attempt = 1; ; attempt++) {
+  const meta = await calls.meta()
+  if (!meta.ok) return meta
+  // A session would answer every further attempt with the result of the first.
+  const attempts = meta.value.session === '' ? ATTEMPTS : 1
+  for (let attempt = 1; attempt <= attempts; attempt++) {
     const found = await readKey(calls, key)
     // Who may write it and not read it writes it as it is.
     if (!found.ok && found.error.code !== 'permissionDenied') return found
     const kv = found.ok ? found.value.kv : null
     const value = encodeInstance(withHealthOf(instance, kv === null ? null : decodeInstance(kv.value)))
-    const condition: Condition = !found.ok || attempt === ATTEMPTS ? { kind: 'none' } : stillSo(found.value)
+    const condition: Condition = !found.ok || attempt === attempts ? { kind: 'none' } : stillSo(found.value)
     const done = await changeKey(calls, key, condition, { request_put: { key, value, lease } })
     if (!done.ok) return done
     if (done.value.kind === 'changed') return ok(done.value)
   }
+  // The last attempt has no condition, so this is what the session kept of another write.
+  return refuse('malformed', { detail: 'the sequence number in Kvorum-Session was used for another write' })
 }
 
 const stillSo = ({ kv }: Found): Condition =>
