@@ -203,3 +203,11 @@ t.test('a registration in a session ends although somebody else writes the insta
   await ask(server, 'PUT', '/b', 'x', { 'if-match': '*', ...used })
   t.match(await send(server, 'PUT', '/a/1', { address }, used), { status: 400, body: { detail: /sequence/ } })
 })
+
+t.test('an empty name is not a service without instances', async t => {
+  await using server = await running()
+  t.match(await send(server, 'GET', '/'), {
+    status: 400,
+    body: { code: 'malformed', detail: /GET \/services / },
+  })
+})

@@ -106,6 +106,8 @@ async function getService(exchange: Exchange, query: ValuesOf<typeof QUERY>): Pr
   const { calls, path, request } = exchange
   const { all, zone, tag, wait, after, watch } = query
   const wish = { service: path.service!, all, zone, tag }
+  if (wish.service === '')
+    throw new MalformedError('the service name is missing: GET /services without a slash lists all services')
   if (watch && wait !== null)
     throw new MalformedError('?wait is for one answer, and ?watch for all: leave one out')
   if (after !== null && wait === null) throw new MalformedError('?after is for ?wait')
