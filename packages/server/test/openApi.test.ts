@@ -59,3 +59,13 @@ t.test('the page runs its own script alone, and has a line for each problem', as
   const { body } = await ask(server, 'GET', '/none')
   t.equal(body!.type, '/openapi#notFound')
 })
+
+t.test('the page sends a heartbeat in a form that is accepted from a browser', async t => {
+  await using server = await running()
+  const page = await (await fetch(`${server.url}/openapi`)).text()
+  const [, type] = /<form data-method="POST" data-path="\/services[^"]*" data-type="([^"]*)"/.exec(page)!
+  const url = `${server.url}/services/a/1`
+  await fetch(`${url}?ttl=600`, { method: 'PUT', body: '{"address":"10.0.0.7:8080"}' })
+  const headers = { origin: server.url, ...(type !== '' && { 'content-type': type! }) }
+  t.equal((await fetch(url, { method: 'POST', headers })).status, 204)
+})

@@ -52,7 +52,8 @@ ${Object.entries(PROBLEMS)
 
 const formOf = (operation: Operation): string => {
   const { method, path, summary, query, headers, body } = operation
-  const [type = ''] = Object.keys(body?.content ?? {})
+  // A browser's POST is accepted only as JSON, even without a body.
+  const [type = method === 'POST' ? 'application/json' : ''] = Object.keys(body?.content ?? {})
   return `<details${method === 'GET' ? ' open' : ''}><summary><code>${method} ${path}</code> ${safe(summary)}</summary>
 <form data-method="${method}" data-path="${path}" data-type="${type}">
 ${[
