@@ -1,4 +1,5 @@
 import t from 'tap'
+import { bytes } from '#src/http/kv/bytes.js'
 import { running } from './harness.js'
 import { ask, openSession, withHistory } from './keys.js'
 
@@ -148,4 +149,14 @@ t.test('a malformed transaction with a time to live leaves no lease behind', asy
   t.equal((await ask(server, 'POST', '', { if: [{ key: 'a' }], ttl: 600 })).status, 400)
   const leases = await fetch(`${server.url}/v3/lease/leases`, { method: 'POST' })
   t.notOk(((await leases.json()) as { leases?: unknown[] }).leases)
+})
+
+t.test('base64 of any size is read', t => {
+  const large = Buffer.alloc(8 * 1024 * 1024, 0xff)
+  t.ok(large.equals(bytes.read({ base64: large.toString('base64') }, 'value')))
+  for (const base64 of ['', '/w', '/w==', '/wA', '/wA=', '/wAA', '/wAA/w=='])
+    t.strictSame(bytes.read({ base64 }, 'value'), Buffer.from(base64, 'base64'), base64)
+  for (const base64 of ['A', 'AAAAA', '=', 'AA=', 'AAA==', 'AAAA=', 'AAAA====', 'AA==AAAA', 'AA A', 'AA-_'])
+    t.throws(() => bytes.read({ base64 }, 'value'), /base64/, base64)
+  t.end()
 })

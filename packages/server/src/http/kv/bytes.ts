@@ -10,7 +10,13 @@ export const writtenBytes = (bytes: Uint8Array): WrittenBytes => {
   return isUtf8(buffer) ? buffer.toString('utf8') : { base64: buffer.toString('base64') }
 }
 
-const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}(?:==)?|[A-Za-z0-9+/]{3}=?)?$/
+/** Padding is optional. A pattern that repeats groups of four overflows the stack on a few megabytes. */
+function isBase64(text: string): boolean {
+  const digits = text.replace(/==?$/, '')
+  const isWhole = digits === text ? text.length % 4 !== 1 : text.length % 4 === 0
+  return isWhole && !/[^A-Za-z0-9+/]/.test(digits)
+}
+
 /** Half a character, which UTF-8 cannot hold. */
 const HALF = /\p{Surrogate}/u
 
@@ -31,7 +37,7 @@ export const bytes: Shape<Uint8Array> = {
   read: (found, where) => {
     if (typeof found === 'string' && !HALF.test(found)) return Buffer.from(found, 'utf8')
     const { base64, ...rest } = (found ?? {}) as Readonly<Record<string, unknown>>
-    if (typeof base64 === 'string' && BASE64.test(base64) && Object.keys(rest).length === 0)
+    if (typeof base64 === 'string' && isBase64(base64) && Object.keys(rest).length === 0)
       return Buffer.from(base64, 'base64')
     throw new MalformedError(`${where} has to be text or {"base64":"..."}`)
   },
