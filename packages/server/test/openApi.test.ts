@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { Script } from 'node:vm'
 import t from 'tap'
+import { QUERY } from '#src/http/kv/getQuery.js'
 import { OPERATIONS } from '#src/http/kv/routes.js'
 import { PROBLEMS } from '#src/http/kv/problemTable.js'
 import { running } from './harness.js'
@@ -68,4 +69,16 @@ t.test('the page sends a heartbeat in a form that is accepted from a browser', a
   await fetch(`${url}?ttl=600`, { method: 'PUT', body: '{"address":"10.0.0.7:8080"}' })
   const headers = { origin: server.url, ...(type !== '' && { 'content-type': type! }) }
   t.equal((await fetch(url, { method: 'POST', headers })).status, 204)
+})
+
+t.test('the schema of maxAge allows its default and the durations that the server accepts', t => {
+  const { schema, read } = QUERY.maxAge
+  const pattern = new RegExp(schema.pattern as string)
+  t.equal(typeof schema.default, schema.type)
+  for (const age of [schema.default as string, '2', '0.5', '500ms', '1m30s', '1.5h', '100us']) {
+    t.match(age, pattern)
+    t.type(read(age, '?maxAge'), 'number')
+  }
+  t.notMatch('soon', pattern)
+  t.end()
 })

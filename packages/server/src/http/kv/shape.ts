@@ -58,7 +58,7 @@ export const text = (pattern: RegExp, expected: string): Shape<string> =>
 
 /** As Go writes times, or in seconds. In milliseconds. */
 export const time: Shape<number> = shape(
-  { type: 'string', pattern: '^[0-9.]+(ms|s|m|h)?$' },
+  { type: 'string', pattern: '^([0-9.]+|([0-9.]+(ns|us|ms|s|m|h))+)$' },
   (found, where) => {
     const written = String(found).trim().toLowerCase()
     const ms = milliseconds(/^[0-9.]+$/.test(written) ? `${written}s` : written)
@@ -81,7 +81,7 @@ export const optional = <Value, const Otherwise>(
   schema:
     otherwise === null || typeof otherwise === 'object'
       ? of.schema
-      : { ...of.schema, default: otherwise as never },
+      : { ...of.schema, default: of.schema.type === 'string' ? String(otherwise) : (otherwise as never) },
   optional: true,
   read: (found, where) => (found === undefined ? otherwise : of.read(found, where)),
 })
