@@ -146,7 +146,7 @@ t.test('what is not understood is refused, and says why', async t => {
   await using server = await withHistory()
   await ask(server, 'PUT', '/a', '1')
   const cases: [method: string, path: string, detail: RegExp][] = [
-    ['GET', '/a?prefx', /the query knows no "prefx", only prefix, /],
+    ['GET', '/a?prefx', /the query has an unknown field "prefx"; valid fields are prefix, /],
     ['GET', '/a?prefix=yes', /\?prefix has to be true or false/],
     ['GET', '/a?rev=x', /\?rev has to be a whole number/],
     ['GET', '/a?rev=0', /\?rev/],
@@ -158,22 +158,22 @@ t.test('what is not understood is refused, and says why', async t => {
     ['GET', '/a?prefix&limit=0', /\?limit has to be a whole number from 1 to 1000/],
     ['GET', '/a?prefix&limit=1001', /\?limit/],
     ['GET', '/a?prefix&cursor=x', /\?cursor/],
-    ['GET', '/a?maxAge=soon', /\?maxAge has to be a time such as 500ms or 2s/],
+    ['GET', '/a?maxAge=soon', /\?maxAge has to be a duration such as 500ms or 2s/],
     ['GET', '/a?maxAge=-1s', /\?maxAge/],
     ['GET', '/a?maxAge=', /\?maxAge/],
-    ['GET', '/a?wait&maxAge=1s', /\?maxAge is for what is there/],
+    ['GET', '/a?wait&maxAge=1s', /\?maxAge is for reading values/],
     ['GET', '/a?after=1', /\?after is for \?wait and \?watch/],
     ['GET', '/a?wait=601', /\?wait has to be a whole number from 1 to 600/],
     ['GET', '/a?wait=soon', /\?wait/],
-    ['GET', '/a?wait&watch', /\?wait is for one answer/],
-    ['GET', '/a?watch&rev=1', /\?rev is for what was there/],
+    ['GET', '/a?wait&watch', /\?wait is for one response/],
+    ['GET', '/a?watch&rev=1', /\?rev is for reading old values/],
     ['HEAD', '/a?watch', /./],
     ['PUT', '/a?ttl=0', /\?ttl/],
     ['PUT', '/a?ttl=long', /\?ttl/],
-    ['PUT', '/a?prefix', /the query knows no "prefix", only ttl/],
+    ['PUT', '/a?prefix', /the query has an unknown field "prefix"; valid fields are ttl/],
     ['GET', '/%zz', /two hexadecimal digits/],
     ['GET', '/a%', /two hexadecimal digits/],
-    ['POST', '?x=1', /the query knows no "x"/],
+    ['POST', '?x=1', /the query has an unknown field "x"/],
   ]
   for (const [method, path, detail] of cases) {
     const answer = await ask(server, method, path, method === 'PUT' || method === 'POST' ? 'x' : undefined)

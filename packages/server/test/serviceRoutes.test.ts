@@ -139,8 +139,8 @@ t.test('following changes', async t => {
 t.test('what makes no sense is refused before anything is written', async t => {
   await using server = await running()
   const refused: readonly (readonly [string, object, RegExp])[] = [
-    ['/Billing/1', { address }, /small letters/],
-    ['/a_b/1', { address }, /small letters/],
+    ['/Billing/1', { address }, /lowercase letters/],
+    ['/a_b/1', { address }, /lowercase letters/],
     ['/a/1%2F2', { address }, /the id of an instance/],
     ['/a/1', {}, /address is missing/],
     ['/a/1', { address: '10.0.0.7' }, /host and a port/],
@@ -149,9 +149,9 @@ t.test('what makes no sense is refused before anything is written', async t => {
     ['/a/1', { address, weight: -1 }, /weight/],
     ['/a/1', { address, zone: 'a b' }, /zone/],
     ['/a/1', { address, tags: Array.from({ length: 33 }, () => 't') }, /tags/],
-    ['/a/1', { address, port: 1 }, /knows no "port"/],
+    ['/a/1', { address, port: 1 }, /unknown field "port"/],
     ['/a/1', { address, check: { kind: 'script' } }, /check.kind/],
-    ['/a/1', { address, check: { kind: 'tcp', path: '/' } }, /knows no "path"/],
+    ['/a/1', { address, check: { kind: 'tcp', path: '/' } }, /unknown field "path"/],
     ['/a/1', { address, check: { kind: 'http', path: 'health' } }, /check.path/],
     ['/a/1', { address, check: { kind: 'http', path: '/a b\r\n' } }, /check.path/],
     ['/a/1', { address, check: { kind: 'http', interval: 0 } }, /check.interval/],

@@ -9,14 +9,17 @@ import { described, flag, type ValuesOf } from './shape.js'
 import { missing, unmet } from './value.js'
 
 const QUERY = {
-  prefix: described(flag, 'All keys that begin with this one; without a key all that there are.'),
+  prefix: described(flag, 'Deletes all keys with this prefix. An empty prefix deletes every key.'),
 }
 
 async function deleteKey(exchange: Exchange, { prefix }: ValuesOf<typeof QUERY>): Promise<Answer> {
   const { calls, key, request } = exchange
   const condition = conditionOf(request.headers)
   if (prefix) {
-    if (condition.kind !== 'none') throw new MalformedError('a condition is about one key, not about ?prefix')
+    if (condition.kind !== 'none')
+      throw new MalformedError(
+        'If-Match and If-None-Match apply to one key, so they cannot be used with ?prefix',
+      )
     return deleteAll(exchange)
   }
   if (key.length === 0) return problemOf(refuse('emptyKey').error)
@@ -40,9 +43,9 @@ export const DELETE_KEY = operation({
   method: 'DELETE',
   path: '/kv/{key}',
   name: 'deleteKey',
-  summary: 'Delete a key, or all below a prefix',
+  summary: 'Delete a key, or all keys with a prefix',
   query: QUERY,
-  headers: { 'If-Match': 'An ETag: deletes only if the value is still that one.' },
+  headers: { 'If-Match': 'An ETag: deletes the key only if its ETag still matches.' },
   answers: {
     200: {
       description: 'With `prefix`: how many keys were deleted.',
@@ -54,7 +57,7 @@ export const DELETE_KEY = operation({
         },
       },
     },
-    204: { description: 'The key is deleted.' },
+    204: { description: 'The key was deleted.' },
   },
   handle: deleteKey,
 })

@@ -23,7 +23,7 @@ export const eventOf = ({ kind, kv }: WatchEvent): object =>
     : { op: 'delete', key: writtenBytes(kv.key), revision: kv.mod }
 
 const number = (description: string): JsonRecord => ({ type: 'integer', description })
-const REVISION = number('Of the last change; the ETag of the key.')
+const REVISION = number('The revision of the last change, which is also the ETag.')
 
 export const ENTRY: JsonRecord = {
   type: 'object',
@@ -31,9 +31,9 @@ export const ENTRY: JsonRecord = {
     key: bytes.schema,
     value: bytes.schema,
     revision: REVISION,
-    created: number('The revision at which the key came to be.'),
-    version: number('Changes since then, with that one.'),
-    lease: { type: 'string', description: 'What the key ends with.' },
+    created: number('The revision at which the key was created.'),
+    version: number('The number of writes to the key, starting at 1 when it is created.'),
+    lease: { type: 'string', description: 'The ID of the lease. The key is deleted when the lease ends.' },
   },
   required: ['key', 'value', 'revision', 'created', 'version'],
 }

@@ -24,10 +24,10 @@ export const GET_CLUSTER = operation({
   method: 'GET',
   path: '/cluster',
   name: 'getCluster',
-  summary: 'See members, shards and alarms at this moment',
+  summary: 'Get the current members, shards and alarms',
   query: {},
   headers: {},
-  answers: json('What the members say of themselves. Where there are users, only root may see it.', {
+  answers: json('The state that each member reports. With authentication on, only root can read it.', {
     cluster: { type: 'string' },
     members: { type: 'array', items: { type: 'object' } },
     shards: { type: 'array', items: { type: 'object' } },
@@ -40,12 +40,17 @@ export const GET_EVENTS = operation({
   method: 'GET',
   path: '/cluster/events',
   name: 'getEvents',
-  summary: 'See what has happened to the members lately',
-  query: { limit: described(optional(whole(1, EVENTS_MAX), 100), 'The newest so many of each member.') },
+  summary: 'Get recent member events',
+  query: {
+    limit: described(
+      optional(whole(1, EVENTS_MAX), 100),
+      'How many of the newest events to return per member.',
+    ),
+  },
   headers: {},
-  answers: json('Oldest first. Where there are users, only root may see them.', {
+  answers: json('The events, oldest first. With authentication on, only root can read them.', {
     events: { type: 'array', items: { type: 'object' } },
-    silent: { type: 'array', items: { type: 'string' }, description: 'Members that gave no answer.' },
+    silent: { type: 'array', items: { type: 'string' }, description: 'Members that did not respond.' },
   }),
   handle: (exchange, { limit }) => toldBy(exchange, 'kvorum.v1.Report/Events', { limit }),
 })

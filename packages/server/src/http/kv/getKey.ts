@@ -43,7 +43,10 @@ const PAGE = {
     entries: { type: 'array', items: ENTRY },
     keys: { type: 'array', items: bytes.schema },
     events: { type: 'array', items: EVENT },
-    cursor: { type: 'string', description: 'There is more: send it as `cursor`.' },
+    cursor: {
+      type: 'string',
+      description: 'Present if there are more pages. Send it as `cursor` to get the next one.',
+    },
   },
   required: ['revision'],
 }
@@ -52,16 +55,16 @@ export const GET_KEY = operation({
   method: 'GET',
   path: '/kv/{key}',
   name: 'getKey',
-  summary: 'Read a key, or all below a prefix; wait for changes, or follow them',
+  summary: 'Read a key or all keys with a prefix, or wait for changes, or stream them',
   query: QUERY,
   headers: {
-    'If-None-Match': 'An ETag: status 304 if the value is still that one.',
-    'If-Match': 'An ETag: status 412 if the value is another one.',
-    'Last-Event-ID': 'With `watch`: goes on behind this event. Browsers send it by themselves.',
+    'If-None-Match': 'An ETag: status 304 if it still matches.',
+    'If-Match': 'An ETag: status 412 if it does not match.',
+    'Last-Event-ID': 'With `watch`: resumes after this event. Browsers send it automatically.',
   },
   answers: {
     200: {
-      description: 'The value, byte by byte; with `prefix` JSON; with `watch` events.',
+      description: 'The raw value. With `prefix`, JSON. With `watch`, an event stream.',
       content: {
         'text/plain': { type: 'string' },
         'application/octet-stream': {},
@@ -70,7 +73,7 @@ export const GET_KEY = operation({
       },
     },
     204: { description: 'With `wait`: nothing has changed.' },
-    304: { description: 'The value is still that of `If-None-Match`.' },
+    304: { description: 'The ETag still matches `If-None-Match`.' },
   },
   handle: getKey,
 })

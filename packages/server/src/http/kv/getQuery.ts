@@ -11,32 +11,32 @@ const REVISION_MAX = Number.MAX_SAFE_INTEGER
 const seconds = whole(1, WAIT_SECONDS_MAX)
 
 export const QUERY = {
-  prefix: described(flag, 'All keys that begin with this one, as JSON.'),
+  prefix: described(flag, 'Returns all keys with this prefix, as JSON.'),
   keys: described(flag, 'With `prefix`: the keys without their values.'),
   limit: described(
     optional(whole(1, PAGE_KEYS_MAX), PAGE_KEYS),
-    'With `prefix`: so many keys at most. A page also ends after a mebibyte.',
+    'With `prefix`: the maximum number of keys per page. A page also ends after 1 MiB, or at the end of a shard.',
   ),
   cursor: described(
-    optional(text(/./, 'the cursor of an answer'), null),
-    'With `prefix`: the `cursor` of the page before.',
+    optional(text(/./, 'the cursor from a previous response'), null),
+    'With `prefix`: the `cursor` from the previous page.',
   ),
-  rev: described(optional(whole(1, REVISION_MAX), null), 'The state at this revision, and not the newest.'),
+  rev: described(optional(whole(1, REVISION_MAX), null), 'Reads at this revision instead of the latest.'),
   maxAge: described(
     optional(time, 0),
-    'Not the newest, but what is at most so old, such as `500ms`. This member answers by itself if it can; a learner, too.',
+    'Allows stale data up to this age, such as `500ms`. The member responds from its local copy if it can. Learners serve these reads too.',
   ),
   wait: described(
     optional(
       { ...seconds, read: (found, at) => (found === '' ? WAIT_SECONDS : seconds.read(found, at)) },
       null,
     ),
-    `Answers when something has changed, or after so many seconds (${WAIT_SECONDS}) with status 204.`,
+    `Responds when something changes, or with status 204 after this many seconds (${WAIT_SECONDS} if no number is given).`,
   ),
-  watch: described(flag, 'A stream of events: every change, as it comes.'),
+  watch: described(flag, 'Streams every change as a server-sent event.'),
   after: described(
     optional(whole(0, REVISION_MAX), null),
-    'With `wait` and `watch`: changes after this revision, and not only those from now on.',
+    'With `wait` and `watch`: reports changes after this revision. By default, only new changes are reported.',
   ),
 }
 
@@ -56,10 +56,10 @@ const MEANT_FOR: Readonly<Record<string, string>> = {
   keys: LISTS,
   limit: LISTS,
   cursor: LISTS,
-  rev: 'what was there, not for changes: leave out ?wait and ?watch',
-  maxAge: 'what is there, not for changes: leave out ?wait and ?watch',
+  rev: 'reading old values, not changes: leave out ?wait and ?watch',
+  maxAge: 'reading values, not changes: leave out ?wait and ?watch',
   after: '?wait and ?watch',
-  wait: 'one answer, and ?watch for all that follow: leave one of them out',
+  wait: 'one response, and ?watch for a stream: use only one of them',
 }
 
 /** `url` as it was sent: names that have no meaning together are not to be ignored. */

@@ -75,6 +75,6 @@ function placeOf(
   const [, revision, key] = /^([1-9]\d{0,15})\.([A-Za-z0-9_-]+)$/.exec(cursor) ?? []
   const last = Buffer.from(key ?? '', 'base64url')
   if (revision === undefined || !last.subarray(0, prefix.length).equals(prefix))
-    throw new MalformedError('?cursor is not one that an answer about this prefix had')
+    throw new MalformedError('?cursor is not valid for this prefix: use the cursor from the previous page')
   return { revision: Number(revision), last }
 }

@@ -22,9 +22,9 @@ function compareMessage(compare: Compare, at: number): Init<pb.Compare> {
   const { CREATE, MOD, VERSION, VALUE } = pb.CompareCompareTarget
   const given = [exists, revision, created, version, value].filter(each => each !== null)
   if (given.length !== 1)
-    throw new MalformedError(`if[${at}] has to have one of exists, revision, created, version and value`)
+    throw new MalformedError(`if[${at}] needs exactly one of exists, revision, created, version and value`)
   if (exists !== null) {
-    if (is !== '=') throw new MalformedError(`if[${at}].is cannot stand beside exists`)
+    if (is !== '=') throw new MalformedError(`if[${at}].is cannot be used with exists`)
     return { key, target: CREATE, result: RESULTS[exists ? '!=' : '='], create_revision: 0 }
   }
   const result = RESULTS[is]
@@ -100,7 +100,7 @@ export const POST_TRANSACTION = operation({
   method: 'POST',
   path: '/kv',
   name: 'postTransaction',
-  summary: 'Several operations at one revision, if some keys are as they are expected to be',
+  summary: 'Run several operations atomically, depending on conditions',
   query: {},
   headers: {},
   body: {
@@ -110,7 +110,7 @@ export const POST_TRANSACTION = operation({
   },
   answers: {
     200: {
-      description: 'What came of it: `succeeded` says whether `do` was carried out, or `else`.',
+      description: 'The result. `succeeded` is true if `do` ran, and false if `else` ran.',
       content: {
         'application/json': {
           type: 'object',

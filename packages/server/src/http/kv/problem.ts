@@ -45,7 +45,7 @@ export function problemOf(error: KvError): Answer {
 const rare = (status: number): ProblemKind => ({
   status,
   title: STATUS_CODES[status] ?? '',
-  next: status >= 500 ? PROBLEMS.timeout!.next : 'Correct what `detail` names.',
+  next: status >= 500 ? PROBLEMS.timeout!.next : 'Fix the problem described in `detail`.',
 })
 
 function written(code: ProblemCode, { status, title, next }: ProblemKind, facts: ProblemFacts): Answer {

@@ -16,7 +16,9 @@ async function putKey(exchange: Exchange, { ttl }: ValuesOf<typeof QUERY>): Prom
   // Neither is kept, and without them the value would come to mean something else.
   for (const name of ['content-encoding', 'content-range'])
     if (request.headers[name] !== undefined)
-      return problem('unsupportedMediaType', { detail: `A value is stored as it comes, without ${name}.` })
+      return problem('unsupportedMediaType', {
+        detail: `Values are stored exactly as sent, so ${name} is not supported.`,
+      })
   const condition = conditionOf(request.headers)
   const put = (lease: LeaseId) =>
     changeKey(calls, key, condition, { request_put: { key, value: body, lease } })
@@ -37,13 +39,13 @@ export const PUT_KEY = operation({
   summary: 'Write a key',
   query: QUERY,
   headers: {
-    'If-Match': 'An ETag: writes only if the value is still that one. `*`: only if there is one.',
-    'If-None-Match': '`*`: writes only if the key is not there.',
+    'If-Match': 'An ETag: writes only if it still matches. `*`: only if the key exists.',
+    'If-None-Match': '`*`: writes only if the key does not exist.',
   },
-  body: { description: 'The value, byte by byte.', content: { 'application/octet-stream': {} } },
+  body: { description: 'The raw value.', content: { 'application/octet-stream': {} } },
   answers: {
-    201: { description: 'The key is new.' },
-    204: { description: 'The key has a new value. `ETag` names it.' },
+    201: { description: 'The key was created.' },
+    204: { description: 'The key was updated. The response has its new `ETag`.' },
   },
   handle: putKey,
 })

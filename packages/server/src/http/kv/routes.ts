@@ -73,7 +73,7 @@ function addRefusal(app: FastifyInstance, url: string, served: readonly Operatio
 }
 
 const SERVICE_PLACES =
-  'Services are at /services, the instances of one at /services/<name>, and each is registered at /services/<name>/<id>.'
+  'Services are at /services, the instances of a service at /services/<name>, and a single instance at /services/<name>/<id>.'
 const PLACES = 'Keys are at /kv/<key>, all keys at /kv/?prefix, and transactions are sent to /kv.'
 
 async function respond(

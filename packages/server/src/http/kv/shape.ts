@@ -62,7 +62,7 @@ export const time: Shape<number> = shape(
   (found, where) => {
     const written = String(found).trim().toLowerCase()
     const ms = milliseconds(/^[0-9.]+$/.test(written) ? `${written}s` : written)
-    if (!Number.isSafeInteger(ms)) throw wrong(where, 'a time such as 500ms or 2s')
+    if (!Number.isSafeInteger(ms)) throw wrong(where, 'a duration such as 500ms or 2s')
     return ms
   },
 )
@@ -114,7 +114,7 @@ export const record = <Of extends Fields>(fields: Of): Shape<ValuesOf<Of>> => {
     const unknown = Object.keys(found).find(name => !names.includes(name))
     if (unknown !== undefined)
       throw new MalformedError(
-        `${WHOLES[where] ?? where} knows no ${JSON.stringify(unknown)}, ${names.length === 0 ? 'and nothing else' : `only ${names.join(', ')}`}`,
+        `${WHOLES[where] ?? where} has an unknown field ${JSON.stringify(unknown)}; ${names.length === 0 ? 'it takes no fields' : `valid fields are ${names.join(', ')}`}`,
       )
     return Object.fromEntries(
       names.map(name => [name, readField(fields[name]!, (found as JsonRecord)[name], fieldOf(where, name))]),

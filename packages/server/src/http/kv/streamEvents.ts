@@ -17,7 +17,7 @@ export async function streamEvents(
   after: number | null,
 ): Promise<Answer | null> {
   const { calls, key, request, listeners, signal } = exchange
-  if (request.method === 'HEAD') throw new MalformedError('?watch has no end, and so no HEAD')
+  if (request.method === 'HEAD') throw new MalformedError('?watch cannot be used with HEAD: use GET')
   const range = isPrefix ? prefixRange(key) : pointRange(key)
   const from = await beginning(exchange, range, lastSeen(request.headers['last-event-id']) ?? after)
   if (!from.ok) return problemOf(from.error)

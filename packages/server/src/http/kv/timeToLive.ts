@@ -4,7 +4,7 @@ import { described, optional, whole } from './shape.js'
 
 export const TTL = described(
   optional(whole(1, LIMITS.leaseTtlMax), null),
-  'Seconds after which what is written ends. Whoever writes it again without it takes the end away.',
+  'Seconds until the written keys expire. Writing a key again without `ttl` removes its expiry.',
 )
 
 /** Writes with a lease of its own where there is a time to live. Where nothing was attached to it, it ends at once. */

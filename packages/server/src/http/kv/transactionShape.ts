@@ -8,17 +8,23 @@ const count = optional(whole(0, Number.MAX_SAFE_INTEGER), null)
 const COMPARE = described(
   record({
     key: bytes,
-    exists: described(optional({ ...flag, optional: false }, null), 'Whether the key is there.'),
-    revision: described(count, 'Of its last change: the number in its ETag. 0: it is not there.'),
-    created: described(count, 'The revision at which it came to be.'),
-    version: described(count, 'Changes since then, with that one.'),
+    exists: described(optional({ ...flag, optional: false }, null), 'Whether the key exists.'),
+    revision: described(
+      count,
+      'The revision of its last change, as in its ETag. 0 if the key does not exist.',
+    ),
+    created: described(count, 'The revision at which the key was created.'),
+    version: described(count, 'The number of writes to the key, starting at 1 when it is created.'),
     value: optional(bytes, null),
-    is: described(optional(choice('=', '!=', '<', '>'), '='), 'How what the key has compares with it.'),
+    is: described(
+      optional(choice('=', '!=', '<', '>'), '='),
+      'The operator, with the actual value on the left and the given one on the right.',
+    ),
   }),
-  'One of `exists`, `revision`, `created`, `version` and `value`.',
+  'A condition, with exactly one of `exists`, `revision`, `created`, `version` and `value`.',
 )
 
-const key = { key: bytes, prefix: described(flag, 'All keys that begin with this one.') }
+const key = { key: bytes, prefix: described(flag, 'Applies to all keys with this prefix.') }
 const OPERATION = tagged('op', {
   put: record({ key: bytes, value: bytes }),
   get: record({ ...key, limit: optional(whole(1, KEYS_MAX), KEYS_MAX) }),
@@ -27,9 +33,12 @@ const OPERATION = tagged('op', {
 
 /** A transaction as JSON. */
 export const TRANSACTION = record({
-  if: described(optional(list(COMPARE), []), 'All of these have to hold.'),
-  do: described(optional(list(OPERATION), []), 'What is carried out if they do, at one revision.'),
-  else: described(optional(list(OPERATION), []), 'What is carried out if they do not.'),
+  if: described(optional(list(COMPARE), []), 'The conditions, all of which have to hold.'),
+  do: described(
+    optional(list(OPERATION), []),
+    'The operations that run, at one revision, if all conditions hold.',
+  ),
+  else: described(optional(list(OPERATION), []), 'The operations that run otherwise.'),
   ttl: TTL,
 })
 

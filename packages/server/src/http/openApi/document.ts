@@ -5,14 +5,14 @@ import { PROBLEM_TYPE } from '../kv/problem.js'
 import { PROBLEMS } from '../kv/problemTable.js'
 
 const ABOUT =
-  'Keys and values of kvorum over HTTP. A value is the body as it stands, and its ETag is the revision of its last change. ' +
-  'Beside it there is the API of etcd, over gRPC and below /v3.'
+  'The HTTP API of kvorum. A value is the raw request or response body, and its ETag is the revision of its last change. ' +
+  'The etcd API is also available, over gRPC and under /v3.'
 
 /** What stands in braces in paths. */
 export const PATH_FIELDS: Readonly<Record<string, string>> = {
-  key: 'Any bytes, percent-encoded where they are not text; slashes are part of it.',
+  key: 'The key, including any slashes. Percent-encode bytes that are not text.',
   service: 'The name of a service.',
-  id: 'Tells the instances of a service apart.',
+  id: 'The ID of an instance, unique within its service.',
 }
 
 export const fieldsIn = (path: string): readonly string[] =>
@@ -67,7 +67,7 @@ const pathItem = ({ name, summary, path, query, headers, body, answers }: Operat
   responses: {
     ...Object.fromEntries(Object.entries(answers).map(([status, answer]) => [status, contentOf(answer)])),
     default: contentOf({
-      description: 'A refusal (RFC 9457).',
+      description: 'An error (RFC 9457).',
       content: { [PROBLEM_TYPE]: { $ref: '#/components/schemas/Problem' } },
     }),
   },
@@ -87,20 +87,20 @@ const text = (description: string): JsonRecord => ({ type: 'string', description
 const PROBLEM: JsonRecord = {
   type: 'object',
   properties: {
-    type: text('Where to read about it.'),
-    title: text('What it is.'),
+    type: text('A link to a description of the error.'),
+    title: text('A short summary of the error.'),
     status: { type: 'integer' },
     code: {
-      ...text('Its name, which stays. Others than these are those of all clients.'),
+      ...text('A stable name for the error. The examples are not a complete list.'),
       examples: Object.keys(PROBLEMS),
     },
-    detail: text('What was wrong this time.'),
+    detail: text('What went wrong in this request.'),
     next: text('What to do about it.'),
     outcome: {
-      ...text('Of a write: whether it was carried out.'),
+      ...text('For a write: whether it was applied.'),
       enum: ['notApplied', 'applied', 'unknown'],
     },
-    compactRevision: { type: 'integer', description: 'History before this revision is gone.' },
+    compactRevision: { type: 'integer', description: 'History before this revision has been compacted.' },
   },
   required: ['type', 'title', 'status', 'code', 'next'],
 }

@@ -31,14 +31,14 @@ export const pageOf = (operations: readonly Operation[]): string => `<!doctype h
 <title>kvorum over HTTP</title>
 <style>${STYLE}</style>
 <h1>kvorum over HTTP</h1>
-<p>Everything here is sent to this server. For programs there is <a href="/openapi.json">openapi.json</a>.</p>
+<p>These forms send real requests to this server. The machine-readable version is <a href="/openapi.json">openapi.json</a>.</p>
 ${operations.map(formOf).join('\n')}
-<h2>Answer</h2>
+<h2>Response</h2>
 <p><code id="request"></code> <button id="stop">Stop</button></p>
 <pre id="answer" aria-live="polite"></pre>
 <h2>Problems</h2>
 <table>
-<tr><th>code<th>status<th>what it is<th>what to do
+<tr><th>code<th>status<th>meaning<th>what to do
 ${Object.entries(PROBLEMS)
   .map(
     ([code, { status, title, next }]) =>

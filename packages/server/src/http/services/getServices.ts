@@ -62,12 +62,12 @@ export const GET_SERVICES = operation({
   method: 'GET',
   path: '/services',
   name: 'getServices',
-  summary: 'The registered services',
+  summary: 'List the registered services',
   query: {},
   headers: {},
   answers: {
     200: {
-      description: 'Their names, with the number of instances and of healthy ones.',
+      description: 'The name of each service, with its total and healthy instance counts.',
       content: {
         'application/json': {
           type: 'object',
@@ -91,15 +91,15 @@ export const GET_SERVICES = operation({
 })
 
 const QUERY = {
-  all: described(flag, 'Those that are not healthy, too.'),
-  zone: described(optional(word, null), 'Only those in this zone.'),
-  tag: described(optional(word, null), 'Only those with this tag.'),
+  all: described(flag, 'Includes instances that are not healthy.'),
+  zone: described(optional(word, null), 'Only instances in this zone.'),
+  tag: described(optional(word, null), 'Only instances with this tag.'),
   wait: KEY_QUERY.wait,
   after: described(
     KEY_QUERY.after,
-    'With `wait`: changes after this revision, and not only those from now on.',
+    'With `wait`: reports changes after this revision. By default, only new changes are reported.',
   ),
-  watch: described(flag, 'A stream of events: the instances, and again after each change.'),
+  watch: described(flag, 'Streams the list of instances, at the start and after every change.'),
 }
 
 async function getService(exchange: Exchange, query: ValuesOf<typeof QUERY>): Promise<Answer | null> {
@@ -109,9 +109,9 @@ async function getService(exchange: Exchange, query: ValuesOf<typeof QUERY>): Pr
   if (wish.service === '')
     throw new MalformedError('the service name is missing: GET /services without a slash lists all services')
   if (watch && wait !== null)
-    throw new MalformedError('?wait is for one answer, and ?watch for all: leave one out')
-  if (after !== null && wait === null) throw new MalformedError('?after is for ?wait')
-  if (watch && request.method === 'HEAD') throw new MalformedError('?watch has no end, and so no HEAD')
+    throw new MalformedError('?wait is for one response, and ?watch for a stream: use only one of them')
+  if (after !== null && wait === null) throw new MalformedError('?after can only be used with ?wait')
+  if (watch && request.method === 'HEAD') throw new MalformedError('?watch cannot be used with HEAD: use GET')
   if (watch) return streamService(exchange, wish)
   if (wait !== null) return waitForService(exchange, wish, { after, seconds: wait })
   const seen = await look(calls, wish)
@@ -122,12 +122,12 @@ export const GET_SERVICE = operation({
   method: 'GET',
   path: '/services/{service}',
   name: 'getService',
-  summary: 'The healthy instances of a service; wait for changes, or follow them',
+  summary: 'List the healthy instances of a service, or wait for changes, or stream them',
   query: QUERY,
   headers: {},
   answers: {
     200: {
-      description: 'The instances; with `watch` events, each of which has all of them.',
+      description: 'The instances. With `watch`, an event stream in which each event has the full list.',
       content: {
         'application/json': {
           type: 'object',

@@ -35,7 +35,7 @@ const PATH = '/services/{service}/{id}'
 function keyOf({ path: { service = '', id = '' } }: Exchange): Uint8Array {
   if (!SERVICE_NAME.test(service))
     throw new MalformedError(
-      'the name of a service has to be 1 to 63 small letters, digits and hyphens, as names in DNS are',
+      'the name of a service has to be 1 to 63 lowercase letters, digits and hyphens, like a DNS label',
     )
   if (!SERVICE_WORD.test(id))
     throw new MalformedError(
@@ -58,7 +58,7 @@ function instanceIn(body: Buffer): ServiceInstance {
   if (wrong !== null) throw new MalformedError(wrong)
   if (encodeInstance(instance).length > LIMITS.serviceBytesMax)
     throw new MalformedError(
-      `an instance has at most ${LIMITS.serviceBytesMax} bytes: put less into metadata`,
+      `an instance can be at most ${LIMITS.serviceBytesMax} bytes: make its metadata smaller`,
     )
   return instance
 }
@@ -66,7 +66,7 @@ function instanceIn(body: Buffer): ServiceInstance {
 const QUERY = {
   ttl: described(
     TTL,
-    'Seconds after which the instance is removed if nothing is heard of it: neither a heartbeat (POST) nor another PUT.',
+    'Seconds after which the instance is removed unless it sends a heartbeat (POST) or registers again.',
   ),
 }
 
@@ -116,7 +116,7 @@ export const PUT_INSTANCE = operation({
   method: 'PUT',
   path: PATH,
   name: 'registerInstance',
-  summary: 'Register an instance of a service, or change it',
+  summary: 'Register an instance of a service, or update it',
   query: QUERY,
   headers: {},
   body: {
@@ -125,8 +125,8 @@ export const PUT_INSTANCE = operation({
     example: EXAMPLE,
   },
   answers: {
-    201: { description: 'The instance is new.' },
-    204: { description: 'The instance has changed.' },
+    201: { description: 'The instance was registered.' },
+    204: { description: 'The instance was updated.' },
   },
   handle: putInstance,
 })
@@ -154,7 +154,7 @@ export const DELETE_INSTANCE = operation({
   summary: 'Remove an instance of a service',
   query: {},
   headers: {},
-  answers: { 204: { description: 'The instance is removed.' } },
+  answers: { 204: { description: 'The instance was removed.' } },
   handle: deleteInstance,
 })
 
@@ -190,9 +190,9 @@ export const POST_HEARTBEAT = operation({
   method: 'POST',
   path: PATH,
   name: 'renewInstance',
-  summary: 'Say that an instance with a time to live is alive',
+  summary: 'Send a heartbeat for an instance with a time to live',
   query: {},
   headers: {},
-  answers: { 204: { description: 'Its time begins anew.' } },
+  answers: { 204: { description: 'The time to live was restarted.' } },
   handle: renewInstance,
 })

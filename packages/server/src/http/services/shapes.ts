@@ -12,8 +12,8 @@ export const word = text(SERVICE_WORD, '1 to 63 letters, digits, dots, colons, h
 const { interval, timeout, failures, deregisterAfter } = CHECK_DEFAULTS
 const EVERY = {
   interval: number('interval', interval, 'Seconds from one check to the next.'),
-  timeout: number('timeout', timeout, 'Seconds after which a check without an answer has failed.'),
-  failures: number('failures', failures, 'Failed checks in a row that make it unhealthy.'),
+  timeout: number('timeout', timeout, 'Seconds to wait for a response before a check fails.'),
+  failures: number('failures', failures, 'Failed checks in a row that make the instance unhealthy.'),
   deregisterAfter: number(
     'deregisterAfter',
     deregisterAfter,
@@ -25,7 +25,7 @@ const CHECK = tagged('kind', {
   http: record({
     path: described(
       optional(text(/^\//, 'a path that begins with a slash'), HTTP_DEFAULTS.path),
-      'GET of this path.',
+      'The path that the check requests with GET.',
     ),
     status: number('status', HTTP_DEFAULTS.status, 'The expected status; 0: any from 200 to 299.'),
     ...EVERY,
@@ -38,11 +38,11 @@ const anything: Shape<unknown> = { schema: {}, optional: true, read: found => fo
 /** What is sent to register an instance. */
 export const INSTANCE = record({
   address: described(text(/./, 'a host and a port, such as 10.0.0.7:8080'), 'Host and port.'),
-  weight: number('weight', 1, 'Its share of the clients; 0: only if there is no other.'),
-  zone: described(optional(word, undefined), 'Where it is: clients can ask for those in their zone.'),
+  weight: number('weight', 1, 'Its relative share of clients. 0 means use it only as a last resort.'),
+  zone: described(optional(word, undefined), 'The zone it runs in. Clients can filter by zone.'),
   tags: described(optional(list(word), []), `At most ${LIMITS.serviceTagsMax}.`),
   metadata: described(anything, 'Any JSON value.'),
-  check: described(optional(CHECK, undefined), 'What the cluster does to see whether it lives.'),
+  check: described(optional(CHECK, undefined), 'The health check that the cluster runs.'),
 })
 
 export const EXAMPLE = `{
@@ -60,7 +60,7 @@ export const SHOWN: JsonRecord = {
     id: { type: 'string' },
     ...properties,
     health: { type: 'string', enum: ['healthy', 'unhealthy', 'unknown'] },
-    since: { type: 'string', format: 'date-time', description: 'Since when it is unhealthy.' },
+    since: { type: 'string', format: 'date-time', description: 'When it became unhealthy.' },
     reason: { type: 'string', description: 'Why it is unhealthy.' },
   },
   required: ['id', 'address', 'weight', 'health'],
