@@ -94,6 +94,7 @@ export {
   type SplitApplied,
   type SplitAt,
   type SplitOwner,
+  isCounted,
 } from './apply/split.js'
 export { type TransactionEntry, type TransactionTask, workTransaction } from './apply/transactionEntry.js'
 

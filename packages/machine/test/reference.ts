@@ -76,6 +76,7 @@ export function run(reference: Reference, command: ShardCommand): Answer {
       return reference.leases.has(command.lease) ? DONE : refused('leaseNotFound')
     case 'guard':
     case 'reclaim':
+    case 'recount':
     case 'endDense':
       return DONE
     default:

@@ -52,6 +52,8 @@ export type ShardCommand =
   | { readonly kind: 'guard'; readonly guard: Guard }
   /** The history before `revision` is gone from disks; `bytes` is all that compactions have freed so far. */
   | { readonly kind: 'reclaim'; readonly revision: Revision; readonly bytes: number }
+  /** Adds `bytes`, of either sign, to the size that the quota counts for the shard. A split only estimates that size. */
+  | { readonly kind: 'recount'; readonly bytes: number }
   /** From here on the oracle gives this shard's revisions. Proposed by leaders, once; a second one has no effect. */
   | { readonly kind: 'endDense' }
   /** From here on the keys from `at` on are another shard's, of group `right`; both have this epoch. */
@@ -140,6 +142,7 @@ const KINDS = {
   authFence: 10,
   guard: 20,
   reclaim: 21,
+  recount: 22,
   split: 40,
   freeze: 41,
   absorb: 42,
@@ -164,6 +167,7 @@ export const COMMAND_KINDS = kindTable(KINDS, {
   authFence: 1,
   guard: 1,
   reclaim: 1,
+  recount: 8,
   split: 1,
   freeze: 7,
   absorb: 7,
@@ -227,6 +231,9 @@ export function encodeShardCommand(command: ShardCommand, header: CommandHeader 
       break
     case 'reclaim':
       out.varint(command.revision).varint(command.bytes)
+      break
+    case 'recount':
+      out.signed(command.bytes)
       break
     case 'endDense':
     case 'nextLevel':
@@ -412,6 +419,8 @@ function readBody(kind: number, input: ByteReader): ShardCommand {
       return { kind: 'guard', guard: readGuard(input) }
     case KINDS.reclaim:
       return { kind: 'reclaim', revision: input.varint(), bytes: input.varint() }
+    case KINDS.recount:
+      return { kind: 'recount', bytes: input.signed() }
     case KINDS.endDense:
       return { kind: 'endDense' }
     case KINDS.nextLevel:

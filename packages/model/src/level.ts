@@ -11,6 +11,7 @@
  * | 5     | members say when they are slow, and ask each other about themselves                                        |
  * | 6     | data on disk may be encrypted; the zones of members                                                       |
  * | 7     | shards are merged                                                                                         |
+ * | 8     | the estimated size of a shard that was split is corrected                                                 |
  *
  * A message that only one peer reads may be of any level that this peer has said (`Peer.level`). Whatever is kept, or
  * goes on to others, has to wait until all members know it (node/src/members/levels.ts). So every kind has its level beside its
@@ -20,7 +21,7 @@ export type Level = number
 
 export const FIRST_LEVEL: Level = 1
 /** Of this release. */
-export const LEVEL: Level = 7
+export const LEVEL: Level = 8
 /** Of a release that there is not yet; in tests, members that have it stand for one. */
 export const NEXT_LEVEL: Level = LEVEL + 1
 

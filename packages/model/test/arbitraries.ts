@@ -125,6 +125,7 @@ export const command: fc.Arbitrary<ShardCommand> = fc.oneof(
     guard: fc.record({ version: revision, quota: revision, noSpace: fc.boolean(), corrupt: fc.boolean() }),
   }),
   fc.record({ kind: fc.constant('reclaim'), revision, bytes: revision }),
+  fc.record({ kind: fc.constant('recount'), bytes: fc.maxSafeInteger() }),
   fc.record({ kind: fc.constant('endDense') }),
   fc.record({
     kind: fc.constant('split'),

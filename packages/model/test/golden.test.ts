@@ -121,6 +121,7 @@ const COMMANDS: Record<string, ShardCommand> = {
   },
   'command.split': { kind: 'split', at: utf8('m'), right: groupId(300), epoch: 2 },
   'command.reclaim': { kind: 'reclaim', revision: 70, bytes: 2 ** 40 },
+  'command.recount': { kind: 'recount', bytes: -300 },
   'command.endDense': { kind: 'endDense' },
   'command.prepare': {
     kind: 'prepare',

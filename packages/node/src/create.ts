@@ -32,6 +32,7 @@ import { createFlushing, isWhole } from './store/flush.js'
 import { runTask } from './store/tasks.js'
 import { createTransactionDuty } from './transactions/state.js'
 import { createAlarmDuty } from './upkeep/alarms.js'
+import { createRecounts } from './upkeep/recount.js'
 import { createCompactionDuty } from './upkeep/autoCompaction.js'
 import { createCompactionPass } from './upkeep/compaction.js'
 import { createSlowness } from './upkeep/slowness.js'
@@ -81,6 +82,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     sharedClearing: [],
     alarms: createAlarmDuty(),
     compactions: createCompactionDuty(),
+    recounts: createRecounts(),
     compactionPass: createCompactionPass(),
     slowness: createSlowness(),
     balancing: createBalancing(),

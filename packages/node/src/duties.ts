@@ -33,6 +33,7 @@ import { noticeUnfilled } from './store/repairs.js'
 import { driveOrphans } from './transactions/orphans.js'
 import { tendAlarms } from './upkeep/alarms.js'
 import { driveAutoCompaction } from './upkeep/autoCompaction.js'
+import { driveRecounts } from './upkeep/recount.js'
 import { driveChecks } from './upkeep/corruptChecks.js'
 import { isWell, leaveElections, tendSlowness } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
@@ -91,6 +92,7 @@ export function doDuties(turn: Turn): void {
   retryUnplaced(turn)
   resumeUnlent(turn)
   tendAlarms(turn, share)
+  driveRecounts(turn, share)
   tellRefused(turn)
   driveAutoCompaction(turn)
   driveChecks(turn)

@@ -278,6 +278,8 @@ function* carryOut(
       return applyGuard(entry, command.guard)
     case 'reclaim':
       return applyReclaim(entry.machine, command)
+    case 'recount':
+      return applyRecount(entry.machine, command.bytes)
     case 'endDense':
     case 'split':
     case 'freeze':
@@ -359,6 +361,13 @@ function applyReclaim(
     },
   }
 }
+
+const applyRecount = (machine: Machine, bytes: number): EntryOutcome => ({
+  reply: { kind: 'done' },
+  commit: () => {
+    machine.logicalBytes = Math.max(0, machine.logicalBytes + bytes)
+  },
+})
 
 function applyGrant(entry: EntryWrites, id: LeaseId, ttl: number): EntryOutcome {
   const { machine } = entry

@@ -44,6 +44,7 @@ export function prefetch(machine: Machine, command: ShardCommand): StoreNeed {
     case 'publish':
     case 'guard':
     case 'reclaim':
+    case 'recount':
     case 'endDense':
     case 'nextLevel':
     case 'split':

@@ -109,7 +109,7 @@ export function applySplit(
  * Replicas remove compacted rows at their own pace and add up what they remove. The halves begin that sum anew, which
  * is the same on all replicas only where nothing removed has still to be told.
  */
-const isCounted = ({ compactRevision, reclaimed }: Machine): boolean => compactRevision === reclaimed
+export const isCounted = ({ compactRevision, reclaimed }: Machine): boolean => compactRevision === reclaimed
 
 /** What this replica has still to remove was counted before the split. */
 function leftPurge({ purge, reclaimed }: Machine): Machine['purge'] {
@@ -119,8 +119,8 @@ function leftPurge({ purge, reclaimed }: Machine): Machine['purge'] {
 }
 
 /**
- * The logical bytes and the number of keys are halved, since nobody has read the keys: their sum stays right, and what
- * either says is only as good as the split key. Leases stay in their home, which remembers that the right half may have
+ * The logical bytes and the number of keys are halved, since nobody has read the keys: what either says is only as good as
+ * the split key, until a `recount` corrects the bytes. Leases stay in their home, which remembers that the right half may have
  * keys of any. Sessions that are lent are in both halves, with all answers: a write may be sent again to either.
  */
 function rightHalf(machine: Machine, { at, right, epoch }: SplitAt, owner: SplitOwner): Machine {

@@ -60,6 +60,7 @@ export const isOwn = ({ kind }: ShardCommand): boolean => OWN.has(kind)
 const OWN: ReadonlySet<ShardCommand['kind']> = new Set([
   'guard',
   'reclaim',
+  'recount',
   'authFence',
   'publish',
   'endDense',

@@ -59,6 +59,7 @@ import { applyPut } from './putApply.js'
 import { applyShardEntry, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
 import { noticeSlowApply } from './slowApply.js'
 import { absorbHere, frozenRight } from '../replicas/absorbHere.js'
+import { countCorrected } from '../shards/measuring.js'
 import { freezeApplied } from '../shards/merging.js'
 import { absorbing } from './mergeApply.js'
 
@@ -401,6 +402,7 @@ function entryApplied(
   if (command?.kind === 'split' || command?.kind === 'freeze') splitEntryApplied(turn, group, entry.term)
   if (command?.kind === 'freeze') freezeApplied(turn, group)
   if (command?.kind === 'guard' || command?.kind === 'reclaim') recheckAlarms(turn)
+  if (command?.kind === 'recount') countCorrected(turn.state.loads.measuring, group.id)
   if (applied !== null && !applied.result.ok) noticeNoSpace(turn, group, applied.result.error.code)
   answerProposal(turn, group, entry, applied, outcome)
 }

@@ -95,6 +95,11 @@ export function* applyShardEntry(
   if (command?.kind === 'split') return splitEntry(machine, shard, overlay, entry, command)
   if (command?.kind === 'freeze' || command?.kind === 'absorb' || command?.kind === 'widenSessions')
     return { kind: 'merge', applied: applyMergeEntry(machine, overlay, pending, command) }
+  if (command?.kind === 'recount' && isFrozen(machine)) {
+    // The shard that absorbs this one must find the same size on every member, however far they are in this log.
+    applyNoop(shard, overlay, entry)
+    return NOTHING_CAME
+  }
   if (command !== null && needsRevision(command) && isFrozen(machine))
     return { kind: 'merge', applied: applyRefused(shard, overlay, entry, refuse('staleRoute').error) }
   if (command !== null && isTransactional(command)) {

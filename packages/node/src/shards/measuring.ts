@@ -13,6 +13,8 @@ import { runTask } from '../store/tasks.js'
  */
 export interface Measuring {
   busy: boolean
+  /** How often the count of a shard was corrected here. */
+  corrections: number
   readonly measured: Map<GroupId, Measurement>
 }
 
@@ -49,6 +51,12 @@ const isOutdated = (known: Measurement, bytes: number, bytesMax: number): boolea
   known.bytes <= bytesMax ||
   bytes > known.bytes * READ_AGAIN_FACTOR ||
   bytes * READ_AGAIN_FACTOR < known.bytes
+
+/** The count has changed although the shard has not, so it no longer tells what was added since the shard was read. */
+export function countCorrected(measuring: Measuring, group: GroupId): void {
+  measuring.measured.delete(group)
+  measuring.corrections++
+}
 
 /** `merges`: small shards are merged, so it also matters which ones only seem small or large. */
 export function driveMeasuring(turn: Turn, bytesMax: number, merges: boolean): void {
@@ -87,6 +95,7 @@ function measure(turn: Turn, group: Group, shard: Machine): void {
   const { measuring } = turn.state.loads
   const { epoch, logicalBytes: counted, reclaimed, range } = shard
   const { reader, view } = takeReadView(turn, shard)
+  const { corrections } = measuring
   measuring.busy = true
   runTask(turn, {
     group: group.id,
@@ -100,6 +109,7 @@ function measure(turn: Turn, group: Group, shard: Machine): void {
     failed: () => {
       measuring.busy = false
     },
+    isOver: () => measuring.corrections !== corrections,
     holdsLayers: false,
   })
 }

@@ -29,7 +29,7 @@ export const createShardLoads = (): ShardLoads => ({
   told: new Map(),
   heats: new Map(),
   due: 0,
-  measuring: { busy: false, measured: new Map() },
+  measuring: { busy: false, corrections: 0, measured: new Map() },
 })
 
 /** A smaller part of the requests would be no relief: a single key that is asked for more than the rest. */

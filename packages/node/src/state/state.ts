@@ -58,6 +58,7 @@ import type { LockWait } from '../transactions/lockOrder.js'
 import type { Orphans } from '../transactions/orphanState.js'
 import type { TransactionDuty } from '../transactions/state.js'
 import type { AlarmDuty } from '../upkeep/alarms.js'
+import type { Recounts } from '../upkeep/recount.js'
 import type { CompactionDuty } from '../upkeep/autoCompaction.js'
 import type { Compacting, CompactionPass } from '../upkeep/compaction.js'
 import type { Slowness } from '../upkeep/slowness.js'
@@ -162,6 +163,7 @@ export interface NodeState {
   // upkeep
   readonly alarms: AlarmDuty
   readonly compactions: CompactionDuty
+  readonly recounts: Recounts
   readonly compactionPass: CompactionPass
   readonly slowness: Slowness
 

@@ -8,7 +8,7 @@ import { routeCall } from '../requests/dispatch.js'
 import type { SpaceRefusal } from '../requests/spaceRefusals.js'
 import { leads, metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
-import { bytesHeld, quotaLeft } from './shardQuota.js'
+import { bytesHeld, quotaLeft, ROOMY_SHARE } from './shardQuota.js'
 
 /**
  * Alarms are state of the meta group. Data shards refuse by a copy of it in their own logs, the guard: the leader
@@ -100,9 +100,6 @@ export function alarmsChanged(turn: Turn): void {
   for (const group of turn.state.groups.values()) driveGuard(turn, group, held)
 }
 
-/** Room below which an alarm is taken back by itself, where the operator wants that: a share of the quota. */
-const ROOMY = 0.9
-
 /** Part of the duties. */
 export function tendAlarms(turn: Turn, share: Iterable<Group>): void {
   const { state } = turn
@@ -135,5 +132,5 @@ function disarmByItself(turn: Turn): void {
 function isRoomy(state: NodeState, quotaBytes: number): boolean {
   const shards = [...state.groups.values()].filter(({ range }) => range !== null)
   if (shards.some(({ machine }) => machine.shard === null)) return false
-  return quotaBytes === 0 || bytesHeld(state) < quotaBytes * ROOMY
+  return quotaBytes === 0 || bytesHeld(state) < quotaBytes * ROOMY_SHARE
 }

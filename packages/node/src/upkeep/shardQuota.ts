@@ -4,6 +4,9 @@ import type { NodeState } from '../state/state.js'
 /** A shard's part of the quota changes in steps of such a share: each is an entry of its log. */
 const STEPS = 32
 
+/** Below this share of the quota there is room: an alarm is taken back by itself, where the operator wants that. */
+export const ROOMY_SHARE = 0.9
+
 /**
  * What the quota leaves to a shard beside the others that this node has replicas of: the bound is one over all that a
  * member holds, and a shard can only refuse by what is in its own log. 0: no bound. Rounded up to a step, so that logs

@@ -128,6 +128,7 @@ export class GroundTruth {
     if (this.#oracle && stamp === undefined && takesRevision(entry.data)) return refused
     if (command.kind === 'absorb') this.#absorb(truthOf(command.right), command.epoch)
     if (this.#transactions.isFrozen && takesRevision(entry.data)) return refused
+    if (this.#transactions.isFrozen && command.kind === 'recount') return refused
     if (this.#transactions.isLocked(command, session, this.#sessions)) return refused
     if (command.kind === 'leaseRevoke' && this.#elsewhere.isElsewhere(command.id)) return refused
     const isOutdated = this.#refusals.isOutdated(command, authRevision)
@@ -256,6 +257,7 @@ export class GroundTruth {
       case 'absorb':
       case 'guard':
       case 'reclaim':
+      case 'recount':
       case 'endDense':
       case 'nextLevel':
       case 'split':

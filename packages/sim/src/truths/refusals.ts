@@ -82,6 +82,8 @@ export class Refusals {
       if (command.fence.revision > this.#fence.revision) this.#fence = command.fence
     } else if (command.kind === 'guard') {
       if (command.guard.version >= this.#guard.version) this.#guard = command.guard
+    } else if (command.kind === 'recount') {
+      this.#bytes = Math.max(0, this.#bytes + command.bytes)
     } else if (command.kind === 'reclaim' && command.revision > this.#reclaimed.revision) {
       const { revision, bytes } = command
       const freed = freedBy(truth, this.#told + 1, revision)
@@ -99,6 +101,7 @@ export class Refusals {
 const OWN: ReadonlySet<ShardCommand['kind']> = new Set([
   'guard',
   'reclaim',
+  'recount',
   'authFence',
   'publish',
   'endDense',
