@@ -1,6 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { connect, KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/client'
+import { Leadership } from '#src/recipes/election.js'
 import { again } from '#src/recipes/place.js'
 import { FakeServer } from './fakeServer.js'
 
@@ -69,4 +70,14 @@ t.test('it also remembers that if it is aborted before the next attempt', async 
   const controller = new AbortController()
   const write = (): Promise<unknown> => db.put('k', 'v').finally(() => controller.abort(LEASE_LOST))
   await t.rejects(again(db, write, controller.signal), { code: 'ERR_KV_LEASE_LOST', outcome: 'unknown' })
+})
+
+t.test('a leader that loses its place between two attempts may have proclaimed', async t => {
+  const { server, db } = await start(t, { exactlyOnce: false })
+  const answers = [LOST]
+  server.unary('etcdserverpb.Lease/LeaseGrant', () => ({ ID: 7n, TTL: 60 }))
+  server.unary('etcdserverpb.KV/Txn', () => answers.shift() ?? { succeeded: false })
+  const leadership = new Leadership(db, Buffer.from('e/7'), 3, await db.lease(60))
+  await t.rejects(leadership.proclaim('v'), { code: 'ERR_KV_LOCK_LOST', outcome: 'unknown' })
+  await t.rejects(leadership.proclaim('v'), { code: 'ERR_KV_LOCK_LOST', outcome: 'notApplied' })
 })

@@ -7,7 +7,7 @@ import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
 import { nextChange } from './changes.js'
 import { inTurn, Lock } from './lock.js'
-import { folderOf, untilKnown, type PlaceOptions } from './place.js'
+import { again, folderOf, type PlaceOptions } from './place.js'
 
 /**
  * Held by the winner of an election. It is a lock whose key stores the value that the leader publishes. Call `release`
@@ -29,9 +29,14 @@ export class Leadership extends Lock {
       compares: [compare.create({ key: this.key }, '=', this.revision)],
       success: [op.put(this.key, bytesOf('what a leader proclaims', value), { lease: this.#lease })],
     }
-    const { succeeded } = await untilKnown(this.#db, txn, options.signal)
-    if (!succeeded)
-      throw new KvorumError('ERR_KV_LOCK_LOST', 'the leadership is lost: call campaign again first')
+    const { signal } = options
+    // Thrown inside the attempt, so that the outcome accounts for the attempts before it.
+    const attempt = async (): Promise<void> => {
+      const { succeeded } = await this.#db.txn(txn, signal === undefined ? {} : { signal })
+      if (!succeeded)
+        throw new KvorumError('ERR_KV_LOCK_LOST', 'the leadership is lost: call campaign again first')
+    }
+    await again(this.#db, attempt, signal)
   }
 }
 
