@@ -11,6 +11,8 @@ export interface CarriedOptions extends CallOptions {
   readonly maxAgeMs?: number
   /** Sent beside the request. */
   readonly headers?: Headers
+  /** An earlier attempt at this write may have been applied. The response is then the one from that time. */
+  readonly mayBeReplay?: boolean
 }
 
 /** What carries the calls of a client: the transport, or a namespace in front of it. */

@@ -152,6 +152,11 @@ export class FreshChannel implements Channel {
     const before = this.#revision
     const answer = await this.#guide.unary(method, request, kind, options)
     const revision = revisionIn(answer)
+    if (options.mayBeReplay === true) {
+      // Its revision says nothing about how far the store is now.
+      this.#revision = Math.max(this.#revision, revision)
+      return answer
+    }
     // The store was set back, as from a backup: what was seen of it before is gone.
     this.#revision = revision < before ? revision : Math.max(this.#revision, revision)
     this.#currentAt = Math.max(this.#currentAt, sentAt)

@@ -40,6 +40,8 @@ async function pairOf(t: Test) {
   return { store, servers, reads, clock, db }
 }
 
+type Pair = Awaited<ReturnType<typeof pairOf>>
+
 /** Who answered two reads, one by each server. */
 async function twice(reads: string[], read: () => Promise<unknown>): Promise<string[]> {
   reads.length = 0
@@ -216,4 +218,48 @@ t.test('where nobody can tell how old a copy is, the refusal says so', async t =
   store.isCutOff = true
   const read = db.get('k', { maxAgeMs: 500, retry: { attemptsMax: 1 } })
   await t.rejects(read, { code: 'ERR_KV_TOO_OLD', outcome: 'notApplied' })
+})
+
+/** Starts a put that is applied at once, but whose response is lost. The returned function lets it retry. */
+async function lostPut({ store, servers, clock, db }: Pair): Promise<() => Promise<unknown>> {
+  let first: number | null = null
+  for (const server of servers) {
+    server.unary('kvorum.v1.Sessions/Open', () => ({ session: 2n ** 63n + 9n, lease: 5n, ttl: 60 }))
+    server.unary(PUT, ({ key }) => {
+      if (String(key) !== 'lost') return { header: { revision: ++store.revision } }
+      if (first !== null) return { header: { revision: first } }
+      first = ++store.revision
+      return { code: status.UNAVAILABLE, details: 'connection dropped' }
+    })
+  }
+  const put = db.put('lost', 'v')
+  await until(() => first !== null && clock.pending === 1, 'it waits to retry')
+  return () => (clock.advance(100), put)
+}
+
+/** Makes every server's own copy stay at the current revision. */
+function freezeCopies({ store, servers }: Pair): void {
+  const frozen = store.revision
+  for (const server of servers)
+    server.unary(RANGE, ({ serializable }) => ({
+      header: { revision: serializable ? frozen : store.revision },
+    }))
+}
+
+t.test('the old response to a retried write does not make the client forget newer writes', async t => {
+  const pair = await pairOf(t)
+  const retry = await lostPut(pair)
+  freezeCopies(pair)
+  const { revision } = await pair.db.put('k', 'v')
+  await retry()
+  t.equal((await pair.db.range('k', { serializable: true })).revision, revision)
+})
+
+t.test('nor does it count as recent news from a majority', async t => {
+  const pair = await pairOf(t)
+  const retry = await lostPut(pair)
+  freezeCopies(pair)
+  const byAnotherClient = ++pair.store.revision
+  await retry()
+  t.equal((await pair.db.range('k', { maxAgeMs: 50 })).revision, byAnotherClient)
 })

@@ -20,7 +20,7 @@ const JUDGED: ReadonlySet<string> = new Set((Object.keys(ERRORS) as ErrorCode[])
 
 const SESSION_GONE = codeOf('sessionNotFound')
 
-type Send<Response> = (timeoutMs: number, headers?: Headers) => Promise<Response>
+type Send<Response> = (timeoutMs: number, headers?: Headers, mayBeReplay?: boolean) => Promise<Response>
 
 /** `wanted`: the client's option exactlyOnce. `aside`: carries what the client asks for itself, which no program has to hear of. */
 export function once(inner: Channel, aside: Channel, wanted: boolean | undefined): Channel {
@@ -68,12 +68,12 @@ class OnceChannel implements Channel {
   ): Promise<Response> {
     const now = this.settings.clock.now()
     const deadline = now + timeoutOf(this.settings, options)
-    const send: Send<Response> = (timeoutMs, headers) =>
+    const send: Send<Response> = (timeoutMs, headers, mayBeReplay = false) =>
       this.#inner.unary(
         method,
         request,
         'write',
-        Object.assign({}, options, headers ? { timeoutMs, headers } : { timeoutMs }),
+        Object.assign({}, options, headers ? { timeoutMs, headers, mayBeReplay } : { timeoutMs }),
       )
     const sendAt = (place: Place | null): Promise<Response> =>
       place === null
@@ -108,7 +108,7 @@ class OnceChannel implements Channel {
         session.lease.renewInTime()
         try {
           const left = Math.max(deadline - clock.now(), 1)
-          return await send(Math.min(left, attemptTimeoutMs), session.headers(sequence))
+          return await send(Math.min(left, attemptTimeoutMs), session.headers(sequence), doubt !== null)
         } catch (error) {
           if (options.signal?.aborted === true) throw doubt === null ? error : inDoubt(error)
           if (!(error instanceof KvorumError) || JUDGED.has(error.code)) throw error
