@@ -39,6 +39,9 @@ const DOWNLOADS: ReadonlySet<string> = new Set([
 
 const refusesToken = (details: string): boolean => TOKEN_REFUSED.has(details)
 
+/** The client has ended the stream itself, which says nothing about the server. */
+const isOwnCancel = ({ details }: ServiceError): boolean => details === 'Cancelled on client'
+
 /** As the reason for which a watch was canceled gives a status: `rpc error: code = ... desc = ...`. */
 const detailsIn = (reason: string): string => reason.replace(/^rpc error: code = \w+ desc = /, '')
 
@@ -161,7 +164,10 @@ export class Transport {
     stream.on('status', () => this.closing.removeEventListener('abort', cancel))
     return {
       stream,
-      fail: error => this.#failed(error, 'read', endpoint, headers, false) as KvorumError,
+      fail: error =>
+        isOwnCancel(error)
+          ? classify(error, 'read')
+          : (this.#failed(error, 'read', endpoint, headers, false) as KvorumError),
       renewed: reason => refusesToken(detailsIn(reason)) && this.#session.renew(headers),
     }
   }

@@ -1,0 +1,60 @@
+import t, { type Test } from 'tap'
+import { connect, type ConnectOptions, type KvorumClient } from '@kvorum/client'
+import { FakeServer, until } from './fakeServer.js'
+import { ManualClock } from './manualClock.js'
+
+const RANGE = 'etcdserverpb.KV/Range'
+
+interface Rig {
+  readonly servers: readonly FakeServer[]
+  readonly db: KvorumClient
+}
+
+/** A client that is connected to two servers. */
+async function start(t: Test, options: Partial<ConnectOptions>): Promise<Rig> {
+  const servers = [await FakeServer.start(t), await FakeServer.start(t)]
+  const db = await connect({
+    endpoints: servers.map(({ endpoint }) => endpoint),
+    toLeader: false,
+    ...options,
+  })
+  t.teardown(() => db.close())
+  const connected = (): boolean => servers.every(server => server.count(RANGE) > 0)
+  await until(connected, 'both are connected', 10_000, () => db.get('k'))
+  return { servers, db }
+}
+
+/** How many of four reads each server gets. */
+async function shares({ servers, db }: Rig): Promise<number[]> {
+  for (const server of servers) server.calls.length = 0
+  for (let i = 0; i < 4; i++) await db.get('k')
+  return servers.map(server => server.count(RANGE))
+}
+
+t.test('a server stays in use when the client closes a watch on it', async t => {
+  const rig = await start(t, { clock: new ManualClock() })
+  for (const server of rig.servers)
+    server.duplex('etcdserverpb.Watch/Watch', stream =>
+      stream.on('data', () => stream.write({ created: true })),
+    )
+  const watch = rig.db.watch('k')
+  await watch.started
+  await watch.close()
+  t.same(await shares(rig), [2, 2])
+})
+
+t.test('a server stays in use when the client stops renewing its last lease there', async t => {
+  const rig = await start(t, { clock: new ManualClock() })
+  const seen = { renewal: false, end: false }
+  for (const server of rig.servers) {
+    server.unary('etcdserverpb.Lease/LeaseGrant', () => ({ ID: 7n, TTL: 60 }))
+    server.duplex('etcdserverpb.Lease/LeaseKeepAlive', stream =>
+      stream.on('data', () => (seen.renewal = true)).on('cancelled', () => (seen.end = true)),
+    )
+  }
+  const lease = await rig.db.lease(60)
+  await until(() => seen.renewal, 'the first renewal')
+  lease.release()
+  await until(() => seen.end, 'the stream is canceled')
+  t.same(await shares(rig), [2, 2])
+})
