@@ -245,7 +245,7 @@ export class Transport {
     } catch (error) {
       // Whoever has a password need not know whether anybody asks for it.
       if (isServiceError(error) && error.details === ERRORS.authNotEnabled.text) return ''
-      throw isServiceError(error) ? classify(error, 'read') : error
+      throw this.#failed(error, 'read', endpoint, headers, true)
     }
   }
 }

@@ -1,7 +1,8 @@
+import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { connect, type ConnectOptions, type KvorumClient } from '@kvorum/client'
 import { FakeServer, until } from './fakeServer.js'
-import { ManualClock } from './manualClock.js'
+import { HastyClock, ManualClock } from './manualClock.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
 
@@ -57,4 +58,26 @@ t.test('a server stays in use when the client stops renewing its last lease ther
   lease.release()
   await until(() => seen.end, 'the stream is canceled')
   t.same(await shares(rig), [2, 2])
+})
+
+const auth = { username: 'ann', password: 'hers' }
+
+/** From now on, the servers answer `name` only with the token `fresh`. */
+function expireToken({ servers }: Rig, name: typeof RANGE | 'etcdserverpb.Maintenance/Status'): void {
+  const refusal = { code: status.UNAUTHENTICATED, details: 'etcdserver: invalid auth token' }
+  for (const server of servers)
+    server.unary(name, (_, metadata) => (metadata.get('token')[0] === 'fresh' ? {} : refusal))
+}
+
+t.test('a server that cannot issue a token is left out', async t => {
+  const rig = await start(t, { auth, clock: new HastyClock() })
+  expireToken(rig, RANGE)
+  let cutOff: FakeServer | null = null
+  for (const server of rig.servers)
+    server.unary('etcdserverpb.Auth/Authenticate', () =>
+      (cutOff ??= server) === server
+        ? { code: status.UNAVAILABLE, details: 'etcdserver: no leader' }
+        : { token: 'fresh' },
+    )
+  await t.resolves(rig.db.get('k'))
 })
