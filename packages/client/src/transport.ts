@@ -107,7 +107,7 @@ export class Transport {
     )
   }
 
-  /** To one server, which need not be among the endpoints, and without repetition. */
+  /** To one server, which need not be among the endpoints, and repeated only for a fresh token. */
   async unaryTo<Request, Response>(
     endpoint: Target,
     method: Method<Request, Response>,
@@ -118,14 +118,18 @@ export class Transport {
   ): Promise<Response> {
     const timeoutMs = timeoutOf(this.settings, options)
     return pending.run(options.signal, async call => {
-      const failure = await endpoint.ready(Math.min(timeoutMs, this.settings.connectTimeoutMs))
-      if (failure !== null) throw notConnected(failure)
-      const headers = await this.#session.headers()
-      try {
-        const message = method.encode(request)
-        return await send({ endpoint, way: null, method, message, headers, timeoutMs, kind }, call)
-      } catch (error) {
-        throw isServiceError(error) ? classify(error, kind) : error
+      for (let isRetry = false; ; isRetry = true) {
+        const failure = await endpoint.ready(Math.min(timeoutMs, this.settings.connectTimeoutMs))
+        if (failure !== null) throw notConnected(failure)
+        const headers = await this.#session.headers()
+        try {
+          const message = method.encode(request)
+          return await send({ endpoint, way: null, method, message, headers, timeoutMs, kind }, call)
+        } catch (error) {
+          if (!isServiceError(error)) throw error
+          if (isRetry || !refusesToken(error.details) || !this.#session.renew(headers))
+            throw classify(error, kind)
+        }
       }
     })
   }

@@ -81,3 +81,13 @@ t.test('a server that cannot issue a token is left out', async t => {
     )
   await t.resolves(rig.db.get('k'))
 })
+
+t.test('a call to a named server renews an expired token, once', async t => {
+  const rig = await start(t, { auth })
+  const { endpoint } = rig.servers[0]!
+  expireToken(rig, 'etcdserverpb.Maintenance/Status')
+  await t.rejects(rig.db.status(endpoint), { message: /invalid auth token/ })
+  t.equal(rig.servers[0]!.count('etcdserverpb.Maintenance/Status'), 2)
+  for (const server of rig.servers) server.unary('etcdserverpb.Auth/Authenticate', () => ({ token: 'fresh' }))
+  await t.resolves(rig.db.status(endpoint))
+})
