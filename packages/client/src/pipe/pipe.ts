@@ -122,7 +122,8 @@ export class Pipe {
   #giveUp(number: number, code: number, details: string): void {
     const waiting = this.#take(number)
     if (waiting === null) return
-    this.#outbox.cancel(number)
+    // A write after the end would destroy the stream, and with it the answers that are still to come.
+    if (!this.#closing) this.#outbox.cancel(number)
     waiting.answered(serviceError(code, details), null)
   }
 
