@@ -142,6 +142,8 @@ export class KeepAlive {
   async #connection(heard: () => void): Promise<void> {
     const { stream, fail } = await this.#transport.stream(METHODS.leaseKeepAlive)
     try {
+      // The last lease may have been removed while there was no stream to cancel.
+      if (this.#entries.size === 0) return
       this.#stream = stream
       this.#askAll()
       for await (const response of stream as AsyncIterable<pb.LeaseKeepAliveResponse>) {

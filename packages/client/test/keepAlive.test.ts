@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import t from 'tap'
-import { connect } from '@kvorum/client'
+import { connect, KvorumClient } from '@kvorum/client'
+import { codec, type InProcessCalls } from '@kvorum/protocol'
 import { FakeServer, until, type FakeStream } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
 
@@ -32,4 +33,24 @@ t.test('a late response extends a lease from the time its own renewal was sent',
   t.equal(lease.signal.aborted, false)
   clock.advance(1)
   t.equal(lease.signal.aborted, true, '9 s after the renewal at 6 s')
+})
+
+t.test('no stream stays open for a lease that is released at once', async t => {
+  const streams = { opened: 0, canceled: 0 }
+  const calls: InProcessCalls = {
+    unary: (_path, _request, _fields, answered) => {
+      setImmediate(answered, codec('etcdserverpb.LeaseGrantResponse').encode({ ID: 1n, TTL: 9 }))
+      return () => undefined
+    },
+    stream: () => {
+      streams.opened++
+      return { send: () => undefined, halfClose: () => undefined, cancel: () => void streams.canceled++ }
+    },
+  }
+  const db = new KvorumClient({ endpoints: 'own' }, new Map([['own', () => calls]]))
+  t.teardown(() => db.close())
+  const lease = await db.lease(9)
+  lease.release()
+  await new Promise(resolve => setImmediate(resolve))
+  t.equal(streams.canceled, streams.opened)
 })
