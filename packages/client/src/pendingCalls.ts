@@ -7,7 +7,7 @@ export interface PendingCall {
   aborted: { readonly reason: unknown } | null
   /** What gives up the attempt that is out; null between attempts. */
   cancel: (() => void) | null
-  /** The attempt that is out is a write: given up, it may still be carried out. */
+  /** A write has been sent, and is not known to have been refused. */
   mayHaveEffect: boolean
 }
 

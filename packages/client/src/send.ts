@@ -26,7 +26,6 @@ export function send<Response>(attempt: Attempt<Response>, pending: PendingCall)
   return new Promise((resolve, reject) => {
     const answered: Answered<Response> = (error, response) => {
       pending.cancel = null
-      pending.mayHaveEffect = false
       if (error !== null) reject(error)
       else resolve(response!)
     }

@@ -7,7 +7,7 @@ import { classify, isServiceError, type CallKind } from './classify.js'
 import { Session } from './credentials.js'
 import type { Target } from './endpoint.js'
 import type { Endpoints } from './endpoints.js'
-import { closedError, notConnected, type KvorumError } from './error.js'
+import { closedError, KvorumError, notConnected } from './error.js'
 import { joined, metadataOf, NO_HEADERS, type Headers } from './headers.js'
 import { METHODS, type Method } from './method.js'
 import type { Route } from './servers/route.js'
@@ -216,6 +216,7 @@ export class Transport {
           sent === null
             ? error
             : this.#failed(error, kind, sent.endpoint, sent.headers, attempts.hasRenewedToken)
+        if (failure instanceof KvorumError && !failure.indeterminate) call.mayHaveEffect = false
         await attempts.pauseOrThrow(failure)
         if (call.aborted !== null) throw failure
       }

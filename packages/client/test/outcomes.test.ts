@@ -1,9 +1,12 @@
+import assert from 'node:assert'
 import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
-import { connect, KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/client'
+import { connect, KvorumClient, KvorumError, type ConnectOptions } from '@kvorum/client'
+import { codec, type InProcessCalls } from '@kvorum/protocol'
 import { Leadership } from '#src/recipes/election.js'
 import { again } from '#src/recipes/place.js'
-import { FakeServer } from './fakeServer.js'
+import { FakeServer, until } from './fakeServer.js'
+import { ManualClock } from './manualClock.js'
 
 const PUT = 'etcdserverpb.KV/Put'
 const LOST = { code: status.UNAVAILABLE, details: 'connection dropped' }
@@ -80,4 +83,29 @@ t.test('a leader that loses its place between two attempts may have proclaimed',
   const leadership = new Leadership(db, Buffer.from('e/7'), 3, await db.lease(60))
   await t.rejects(leadership.proclaim('v'), { code: 'ERR_KV_LOCK_LOST', outcome: 'unknown' })
   await t.rejects(leadership.proclaim('v'), { code: 'ERR_KV_LOCK_LOST', outcome: 'notApplied' })
+})
+
+t.test('a write that is answered just before the client closes is not reported as notApplied', async t => {
+  const calls: InProcessCalls = {
+    unary: (_path, _request, _fields, answered) => {
+      setImmediate(() => {
+        answered(codec('etcdserverpb.PutResponse').encode({ header: { revision: 2 } }))
+        void db.close()
+      })
+      return () => undefined
+    },
+    stream: () => assert.fail('no stream is needed'),
+  }
+  const db = new KvorumClient({ endpoints: 'own', exactlyOnce: false }, new Map([['own', () => calls]]))
+  await t.rejects(db.put('k', 'v'), { code: 'ERR_KV_CLOSED', outcome: 'unknown' })
+})
+
+t.test('a write that waits to be retried when the client closes was not applied', async t => {
+  const clock = new ManualClock()
+  const { server, db } = await start(t, { exactlyOnce: false, clock })
+  server.unary(PUT, () => UNSENT)
+  const put = rejection(db.put('k', 'v'))
+  await until(() => clock.pending === 1, 'it waits')
+  await db.close()
+  t.match(await put, { code: 'ERR_KV_CLOSED', outcome: 'notApplied' })
 })
