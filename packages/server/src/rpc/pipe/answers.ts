@@ -145,11 +145,19 @@ export class Answers {
   readonly #flush = (): void => {
     this.#scheduled = false
     while (this.#sent < this.#ready.length && this.#hasRoom()) this.#sendSome()
-    if (this.#sent < this.#ready.length || this.#closed) return
+    if (this.#closed) return
+    if (this.#sent < this.#ready.length) return this.#forgetSent()
     this.#ready = []
     this.#sent = 0
     if (this.#hasRoom()) this.#wake()
     if (this.waiting === 0) this.#emptied()
+  }
+
+  /** A busy client may never let the queue run empty. Waiting for half of it keeps the copying cheap. */
+  #forgetSent(): void {
+    if (2 * this.#sent < this.#ready.length) return
+    this.#ready = this.#ready.slice(this.#sent)
+    this.#sent = 0
   }
 
   #hasRoom(): boolean {

@@ -1,0 +1,46 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { LIMITS } from '@kvorum/model'
+import t from 'tap'
+import { Answers } from '#src/rpc/pipe/answers.js'
+
+setFlagsFromString('--expose-gc')
+const collectGarbage = runInNewContext('gc') as () => void
+
+t.test('answers that have been sent are not kept while others wait', async t => {
+  const untaken: (() => void)[] = []
+  const sent: number[] = []
+  const answers = new Answers(
+    {
+      send: (response, taken) => {
+        sent.push(...response.answers!.map(({ number }) => number))
+        untaken.push(taken!)
+      },
+      end: () => undefined,
+      flow: () => undefined,
+    },
+    () => undefined,
+  )
+  const responses: WeakRef<Uint8Array>[] = []
+  const add = (): void => {
+    const response = new Uint8Array(LIMITS.pipedMessageBytes)
+    answers.add(responses.push(new WeakRef(response)), response)
+  }
+  for (let i = 0; i < 10; i++) add()
+  // The client asks for another answer for each one that it reads, so some are always waiting.
+  for (let i = 0; i < 200; i++) {
+    await nextTurn()
+    untaken.shift()!()
+    add()
+  }
+  await nextTurn()
+  collectGarbage()
+  t.ok(answers.waiting > 0)
+  t.ok(responses.filter(each => each.deref() !== undefined).length <= 2 * answers.waiting)
+  t.same(
+    sent,
+    Array.from({ length: responses.length - answers.waiting }, (_, at) => at + 1),
+    'each once, in order',
+  )
+})
