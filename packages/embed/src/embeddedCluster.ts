@@ -23,6 +23,7 @@ export class EmbeddedCluster {
   readonly nodes: EmbeddedNode[]
   readonly #starts: readonly (() => Promise<EmbeddedNode>)[]
   readonly #temporary: string | null
+  readonly #restarts = new Set<Promise<EmbeddedNode>>()
 
   /** @internal */
   constructor(
@@ -44,7 +45,13 @@ export class EmbeddedCluster {
    * Restarts the node at index `at` with its existing data, closing it first if it is running. Resolves with a new
    * node, which has a new `db`.
    */
-  async restart(at: number): Promise<EmbeddedNode> {
+  restart(at: number): Promise<EmbeddedNode> {
+    const restart = this.#restart(at)
+    this.#restarts.add(restart)
+    return restart.finally(() => this.#restarts.delete(restart))
+  }
+
+  async #restart(at: number): Promise<EmbeddedNode> {
     const start = this.#starts[at]
     if (start === undefined) throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `there is no node ${at}`)
     await this.nodes[at]!.close()
@@ -55,6 +62,8 @@ export class EmbeddedCluster {
 
   /** Closes all nodes, and deletes the directory if it is temporary. */
   async close(): Promise<void> {
+    // A node that is being restarted is not among the nodes yet.
+    if (this.#restarts.size > 0) await Promise.allSettled(this.#restarts)
     await Promise.all(this.nodes.map(node => node.close()))
     if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
   }

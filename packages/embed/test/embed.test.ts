@@ -122,3 +122,11 @@ t.test('what cannot start says why, and what cannot go on ends no process', asyn
   await t.rejects(startNode({ dataDir }), { message: /in use|another process|already/i })
   await node.db.put('still', 'here')
 })
+
+t.test('closing a cluster also closes a node that is being restarted', async t => {
+  const cluster = await startCluster({ nodes: 1 })
+  const restarting = cluster.restart(0)
+  await cluster.close()
+  await using node = await restarting
+  await t.rejects(node.db.get('k'), { code: 'ERR_KV_CLOSED' })
+})
