@@ -1,5 +1,6 @@
 import { mkdtempSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
+import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { KvorumClient, KvorumError, type Logger } from '@kvorum/client'
@@ -74,7 +75,9 @@ export class EmbeddedNode {
 
   /** The addresses (host:port) on which the node accepts clients. Empty unless `listen-client-urls` is set. */
   get addresses(): readonly string[] {
-    return (this.#running?.addresses ?? []).map(({ address, port }) => `${address}:${port}`)
+    return (this.#running?.addresses ?? []).map(({ address, port }) =>
+      isIPv6(address) ? `[${address}]:${port}` : `${address}:${port}`,
+    )
   }
 
   /** @internal Rejects where it cannot start. */

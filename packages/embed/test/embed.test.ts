@@ -1,5 +1,5 @@
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect, type KvorumError } from '@kvorum/client'
@@ -129,4 +129,14 @@ t.test('closing a cluster also closes a node that is being restarted', async t =
   await cluster.close()
   await using node = await restarting
   await t.rejects(node.db.get('k'), { code: 'ERR_KV_CLOSED' })
+})
+
+const hasIpv6 = Object.values(networkInterfaces()).some(each =>
+  each?.some(({ address }) => address === '::1'),
+)
+
+t.test('an IPv6 address of a node works as an endpoint', { skip: !hasIpv6 }, async t => {
+  await using node = await startNode({ flags: { 'listen-client-urls': 'http://[::1]:0' } })
+  await using outside = await connect({ endpoints: node.addresses })
+  t.equal(await outside.get('k'), null)
 })
