@@ -13,7 +13,17 @@ export async function repeated<Result>(write: () => Promise<Result>): Promise<Re
     try {
       return await write()
     } catch (error) {
-      if (!(error instanceof KvorumError) || !error.indeterminate || attempt === ATTEMPTS_MAX) throw error
+      if (!(error instanceof KvorumError)) throw error
+      if (!error.indeterminate) throw attempt === 1 ? error : inDoubt(error)
+      if (attempt === ATTEMPTS_MAX) throw error
     }
   }
 }
+
+/** The refusal of a retry says nothing about the attempts before it. */
+const inDoubt = (error: KvorumError): KvorumError =>
+  new KvorumError(error.code, `an earlier attempt may have been applied: ${error.message}`, {
+    grpcStatus: error.grpcStatus,
+    outcome: 'unknown',
+    cause: error,
+  })
