@@ -41,7 +41,8 @@ export class SessionStore implements FastifyStore {
   get(id: string, done: (error: unknown, session?: Session | null) => void): void {
     this.#db
       .get(`live/${id}`)
-      .then(entry => done(null, entry === null ? null : (entry.json() as Session)), done)
+      .then(entry => (entry === null ? null : (entry.json() as Session)))
+      .then(session => done(null, session), done)
   }
 
   set(id: string, session: Session, done: Done = () => undefined): void {

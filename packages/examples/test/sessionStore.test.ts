@@ -106,3 +106,10 @@ t.test('sessions end with their cookies', async t => {
     break
   }
 })
+
+t.test('a stored session that is not JSON is reported to the callback', async t => {
+  await using node = await startNode()
+  await node.db.put('sessions/live/broken', '{')
+  const error = await new Promise(resolve => new SessionStore(node.db).get('broken', resolve))
+  t.type(error, SyntaxError)
+})
