@@ -1,10 +1,10 @@
 import type { pb } from '@kvorum/protocol'
 import { backoffMs } from './backoff.js'
-import { isServiceError } from './classify.js'
 import { sleep } from './clock.js'
 import { closedError, KvorumError } from './error.js'
 import { METHODS } from './method.js'
-import type { Stream, Transport } from './transport.js'
+import { RenewalStream } from './renewalStream.js'
+import type { Transport } from './transport.js'
 
 /** A lease to be renewed. Times are milliseconds of the client's clock. */
 export interface Renewal {
@@ -20,27 +20,25 @@ export interface Renewal {
 interface Entry {
   readonly renewal: Renewal
   heardAt: number
-  /** When each unanswered renewal was sent, oldest first. Only a few fit into the TTL, after which the lease is lost. */
-  askedAt: number[]
   /** When to ask next. */
   askAt: number
   cancelTimer: () => void
 }
-
-type KeepAliveStream = Stream<pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse>
 
 /** Leases of one client; each costs a timer and a message in a third of its time. */
 const LEASES_MAX = 10_000
 
 /**
  * Renews all leases of a client over one stream, each after a third of its time to live. When the stream
- * breaks, another is opened and everything is asked again. A lease that was not confirmed for its whole time,
+ * breaks or leaves a renewal unanswered until the next is due, another is opened and everything is asked again. A lease that was not confirmed for its whole time,
  * counted from when the confirmed request was sent, is lost: the server may have let it go.
  */
 export class KeepAlive {
   readonly #transport: Transport
   readonly #entries = new Map<bigint, Entry>()
-  #stream: KeepAliveStream | null = null
+  #stream: RenewalStream | null = null
+  /** The one before it, whose responses may still come. */
+  #earlier: RenewalStream | null = null
   #running: Promise<void> | null = null
   #stopped = false
 
@@ -61,7 +59,6 @@ export class KeepAlive {
     const entry: Entry = {
       renewal,
       heardAt,
-      askedAt: [],
       askAt: heardAt + ttlMs / 3,
       cancelTimer: () => undefined,
     }
@@ -75,7 +72,7 @@ export class KeepAlive {
     if (entry === undefined) return
     entry.cancelTimer()
     this.#entries.delete(id)
-    if (this.#entries.size === 0) this.#stream?.cancel()
+    if (this.#entries.size === 0) this.#cancelStreams()
   }
 
   async close(): Promise<void> {
@@ -84,8 +81,13 @@ export class KeepAlive {
       this.remove(renewal.id)
       renewal.closed()
     }
-    this.#stream?.cancel()
+    this.#cancelStreams()
     await this.#running
+  }
+
+  #cancelStreams(): void {
+    this.#stream?.cancel()
+    this.#earlier?.cancel()
   }
 
   #schedule(entry: Entry): void {
@@ -113,9 +115,7 @@ export class KeepAlive {
   #ask(entry: Entry, now: number): void {
     entry.askAt = now + entry.renewal.ttlMs / 3
     // The next stream asks for every lease as soon as it is there.
-    if (this.#stream === null) return
-    entry.askedAt.push(now)
-    this.#stream.write({ ID: entry.renewal.id })
+    this.#stream?.renew(entry.renewal.id, now)
   }
 
   #lose(entry: Entry, text: string): void {
@@ -130,7 +130,7 @@ export class KeepAlive {
       try {
         await this.#connection(() => (failures = 0))
       } catch (error) {
-        settings.logger.warn({ error }, 'keep-alive lost its server')
+        if (this.#entries.size > 0) settings.logger.warn({ error }, 'keep-alive lost its server')
       }
       if (this.#stopped || closing.aborted || this.#entries.size === 0) break
       const pause = backoffMs(settings.retry, ++failures, settings.clock.random())
@@ -140,41 +140,40 @@ export class KeepAlive {
   }
 
   async #connection(heard: () => void): Promise<void> {
-    const { stream, fail } = await this.#transport.stream(METHODS.leaseKeepAlive)
+    const open = await this.#transport.stream(METHODS.leaseKeepAlive)
+    // The last lease may have been removed while there was no stream to cancel.
+    if (this.#entries.size === 0) return open.stream.cancel()
+    const stream = new RenewalStream(open, (response, sentAt) => {
+      heard()
+      this.#receive(response, sentAt)
+    })
+    this.#stream = stream
     try {
-      // The last lease may have been removed while there was no stream to cancel.
-      if (this.#entries.size === 0) return
-      this.#stream = stream
       this.#askAll()
-      for await (const response of stream as AsyncIterable<pb.LeaseKeepAliveResponse>) {
-        heard()
-        this.#receive(response)
-      }
-    } catch (error) {
-      throw isServiceError(error) ? fail(error) : error
+      await stream.spent
     } finally {
       this.#stream = null
-      stream.cancel()
+      this.#earlier?.cancel()
+      this.#earlier = stream
     }
   }
 
   #askAll(): void {
     const now = this.#transport.settings.clock.now()
     for (const entry of this.#entries.values()) {
-      entry.askedAt = []
       this.#ask(entry, now)
       this.#schedule(entry)
     }
   }
 
-  #receive(response: pb.LeaseKeepAliveResponse): void {
+  #receive(response: pb.LeaseKeepAliveResponse, sentAt: number | null): void {
     const entry = this.#entries.get(response.ID)
     if (entry === undefined) return
     if (response.TTL <= 0) {
       this.#lose(entry, `lease ${response.ID} has expired or was revoked`)
       return
     }
-    entry.heardAt = entry.askedAt.shift() ?? entry.heardAt
+    entry.heardAt = Math.max(entry.heardAt, sentAt ?? -Infinity)
     this.#schedule(entry)
   }
 }

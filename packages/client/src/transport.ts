@@ -53,6 +53,8 @@ export interface OpenStream<Request, Response> {
   readonly fail: (error: ServiceError) => KvorumError
   /** Whether `reason`, given in an answer, is about the token alone; the next stream then has another. */
   readonly renewed: (reason: string) => boolean
+  /** Leaves its server out for a while, because it does not respond. False: there is no other. */
+  readonly avoidServer: () => boolean
 }
 
 /** Sends calls: picks a server, repeats what may be repeated, and turns every failure into a KvorumError. */
@@ -173,6 +175,11 @@ export class Transport {
           ? classify(error, 'read')
           : (this.#failed(error, 'read', endpoint, headers, false) as KvorumError),
       renewed: reason => refusesToken(detailsIn(reason)) && this.#session.renew(headers),
+      avoidServer: () => {
+        if (this.#endpoints.isOne) return false
+        endpoint.avoid()
+        return true
+      },
     }
   }
 

@@ -6,6 +6,7 @@ import { FakeServer, until, type FakeStream } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
 
 const KEEP_ALIVE = 'etcdserverpb.Lease/LeaseKeepAlive'
+const RANGE = 'etcdserverpb.KV/Range'
 
 t.test('a late response extends a lease from the time its own renewal was sent', async t => {
   const server = await FakeServer.start(t)
@@ -54,3 +55,37 @@ t.test('no stream stays open for a lease that is released at once', async t => {
   await new Promise(resolve => setImmediate(resolve))
   t.equal(streams.canceled, streams.opened)
 })
+
+for (const responder of ['the other server', 'the slow server'] as const)
+  t.test(`when a server leaves a renewal unanswered, the lease is kept by ${responder}`, async t => {
+    const servers = [await FakeServer.start(t), await FakeServer.start(t)]
+    const asked: { readonly server: FakeServer; readonly stream: FakeStream<typeof KEEP_ALIVE> }[] = []
+    for (const server of servers) {
+      server.unary('etcdserverpb.Lease/LeaseGrant', ({ ID }) => ({ ID, TTL: 9 }))
+      server.duplex(KEEP_ALIVE, stream => stream.once('data', () => asked.push({ server, stream })))
+    }
+    const clock = new ManualClock()
+    const db = await connect({ endpoints: servers.map(({ endpoint }) => endpoint), clock, toLeader: false })
+    t.teardown(() => db.close())
+    const bothUsed = (): boolean => servers.every(server => server.count(RANGE) > 0)
+    await until(bothUsed, 'both are connected', 10_000, () => db.get('k'))
+    const lease = await db.lease(9, { id: 1n })
+    const grantedAt = clock.now()
+    await until(() => asked.length === 1, 'the first renewal')
+    clock.advance(3_000)
+    const isBeforeNext = (): boolean => clock.now() < grantedAt + 5_000
+    await until(
+      () => asked.length === 2,
+      'a second stream',
+      10_000,
+      async () => clock.advance(isBeforeNext() ? 50 : 0),
+    )
+    t.not(asked[1]!.server, asked[0]!.server)
+    const { stream } = asked[responder === 'the slow server' ? 0 : 1]!
+    const marker = await db.lease(9, { id: 2n })
+    for (const TTL of [9, 9]) stream.write({ ID: lease.id, TTL })
+    stream.write({ ID: marker.id, TTL: 0 })
+    await once(marker, 'lost')
+    clock.advance(grantedAt + 11_000 - clock.now())
+    t.equal(lease.signal.aborted, false)
+  })
