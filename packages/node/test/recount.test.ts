@@ -1,5 +1,5 @@
 import t from 'tap'
-import { LEVEL, utf8 } from '@kvorum/model'
+import { encodeShardCommand, LEVEL, utf8, type ShardCommand } from '@kvorum/model'
 import { levelInUse } from '#src/state/membership.js'
 import { merge, metaOf, reshape, split } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
@@ -84,4 +84,20 @@ t.test('the level stays as it is below half of the quota, and beside an older me
       t.ok(levelInUse(node.state) < 8)
     }
   }
+})
+
+t.test('a frozen shard ignores a correction: members absorb it from different places in its log', async t => {
+  const cluster = unevenlySplit(1.5 * BYTES)
+  cluster.run(10_000)
+  const node = cluster.nodes[0]!
+  const { group } = metaOf(node)!.shards.shards[1]!
+  const apply = (command: ShardCommand): void => {
+    reply(cluster.ask(node, { kind: 'transaction', group, command: encodeShardCommand(command) }))
+    cluster.run(200)
+  }
+  apply({ kind: 'recount', bytes: -7 })
+  t.strictSame(counted(node), [0, BYTES - 7])
+  apply({ kind: 'freeze', compacted: 0 })
+  apply({ kind: 'recount', bytes: 7 })
+  t.strictSame(counted(node), [0, BYTES - 7])
 })
