@@ -204,3 +204,18 @@ void t.test('who attaches to a lease decides over its keys in all shards', async
   t.equal(codeOf(cluster.ask(node, as(revoke(5n), ['k', 'z']))), null)
   t.strictSame(keysIn(cluster, node), [])
 })
+
+void t.test('the header of an answer about a lease is not behind a write to another shard', async t => {
+  const cluster = threeShards()
+  for (const [at, node] of cluster.nodes.entries()) {
+    const id = leaseId(BigInt(at + 1))
+    const revision = revisionOf(cluster.ask(node, put('z', '1')))
+    const requests: ClientRequest[] = [
+      grant(id),
+      { kind: 'leaseKeepAlive', id },
+      { kind: 'leaseTimeToLive', id, keys: true },
+      { kind: 'leaseList' },
+    ]
+    for (const request of requests) t.equal(revisionOf(cluster.ask(node, request)), revision, request.kind)
+  }
+})

@@ -23,7 +23,7 @@ import {
   type Term,
 } from '@kvorum/model'
 import { hurryNews } from '@kvorum/raft'
-import { keepTerm, noteTold } from '../state/headers.js'
+import { keepTerm, noteTold, withLatestHeader } from '../state/headers.js'
 import { membersKnown } from '../state/membership.js'
 import { note, sendTo, type Turn } from '../state/state.js'
 import { fenceApplied } from './authFences.js'
@@ -178,7 +178,12 @@ export function finishCall(turn: Turn, call: Call, last: ClientResult): void {
       calls.byRequest.delete(call.origin.id)
       if (result.ok) noteTold(turn.state, result.value.header.revision)
       enterStage(call, 'reply', turn.now)
-      turn.out.replies.push({ id: call.origin.id, result, arrived: call.arrived, times: call.times })
+      turn.out.replies.push({
+        id: call.origin.id,
+        result: withLatestHeader(turn.state, call.request, result),
+        arrived: call.arrived,
+        times: call.times,
+      })
       return
     case 'peer':
       sendTo(turn, call.origin.node, { kind: 'reply', id: call.origin.id, result })

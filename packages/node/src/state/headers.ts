@@ -1,4 +1,13 @@
-import { META_GROUP, type Millis, type ReplyHeader, type Revision, type Term } from '@kvorum/model'
+import {
+  META_GROUP,
+  ok,
+  type ClientRequest,
+  type ClientResult,
+  type Millis,
+  type ReplyHeader,
+  type Revision,
+  type Term,
+} from '@kvorum/model'
 import { inOracleMode } from './membership.js'
 import type { Group, NodeState } from './state.js'
 
@@ -23,6 +32,25 @@ export function noteSeen({ seen }: NodeState, revision: Revision): void {
 export function noteTold(state: NodeState, revision: Revision): void {
   noteSeen(state, revision)
   state.seen.told = Math.max(state.seen.told, revision)
+}
+
+const OF_LEASES: ReadonlySet<ClientRequest['kind']> = new Set([
+  'leaseGrant',
+  'leaseKeepAlive',
+  'leaseTimeToLive',
+  'leaseList',
+])
+
+/** Leases live in the first shard, whose last revision may be far behind what this node has told clients of the others. */
+export function withLatestHeader(
+  state: NodeState,
+  { kind }: ClientRequest,
+  result: ClientResult,
+): ClientResult {
+  const { told } = state.seen
+  if (!result.ok || result.value.header.revision >= told) return result
+  if (!OF_LEASES.has(kind) || !inOracleMode(state)) return result
+  return ok({ header: { revision: told, term: result.value.header.term }, body: result.value.body })
 }
 
 /** A node never sends a lower term than it has sent or received. */
