@@ -89,3 +89,25 @@ t.test('a password is asked for once, and is of its user alone', async t => {
   t.equal(await run(known.io, ['shell']), 0)
   t.match(known.connects, [{ auth: { username: 'root', password: 'x:y' } }])
 })
+
+t.test('the input of a command that failed is not run as commands', async t => {
+  const branches = '\n\nput k then\n\ndel k\n\n'
+  for (const [input, status] of [
+    [`txn\nmod("k") >> "0"${branches}`, 3],
+    [`kvorum -w table txn\nmod("k") > "0"${branches}`, 4],
+    ['import\nbroken\ndel k', 3],
+  ] as const) {
+    const recorder = record({ input })
+    t.equal(await run(recorder.io, ['shell']), status)
+    t.strictSame(recorder.calls, [], input)
+    t.match(recorder.err(), /The script stops here/)
+  }
+  const answers = { 'etcdserverpb.KV/Txn': new Error('denied') }
+  const denied = record({ input: `txn${branches}get k`, answers })
+  t.equal(await run(denied.io, ['shell']), 1)
+  t.match(
+    denied.calls,
+    [{ name: /Txn/ }, { name: /Range/ }],
+    'it goes on after a txn that was read to its end',
+  )
+})

@@ -23,9 +23,12 @@ const LEAVING = new Set(['exit', 'quit'])
 const PROMPT = 'kvorum> '
 const MORE = '> '
 
+export const withoutProgram = (line: readonly string[]): readonly string[] =>
+  line[0] === 'kvorum' ? line.slice(1) : line
+
 /** One command; null: the shell is to be left. Never rejects. */
 export async function execute(shell: Shell, io: Io, line: readonly string[]): Promise<number | null> {
-  const argv = line[0] === 'kvorum' ? line.slice(1) : line
+  const argv = withoutProgram(line)
   const [first] = argv
   if (first === undefined) return DONE
   if (LEAVING.has(first)) return null
