@@ -14,3 +14,5 @@ export const BAD_VALUE = 4
 export const INTERRUPTED = 5
 /** Arguments are missing, too many, or do not go together. */
 export const MISUSED = 128
+/** A command or script of the shell was stopped by a signal; what shells report for Ctrl-C. */
+export const STOPPED = 130

@@ -45,8 +45,11 @@ export interface Io {
    * ended well.
    */
   runProgram(command: readonly string[], variables: Environment): Promise<ProgramFailure | null>
-  /** Aborted when the process is asked to end, which it then does by itself; asked again, it ends at once. */
-  interruption(): AbortSignal
+  /**
+   * Aborted when the process is asked to end, which it then does by itself; asked again, it ends at once.
+   * After `until` is aborted, signals end the process as usual.
+   */
+  interruption(until?: AbortSignal): AbortSignal
   /** Called at each Ctrl-C, which then ends nothing by itself; the answer ends that. */
   onInterrupt(listener: () => void): () => void
   /** The terminals behind the standard output and the standard error; null where it is something else, or too simple. */

@@ -49,10 +49,13 @@ function askSecret(prompt: string): Promise<string> {
   return readSecret(process.stdin, say)
 }
 
-function interruption(): AbortSignal {
+function interruption(until?: AbortSignal): AbortSignal {
   const asked = new AbortController()
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-    process.once(signal, () => asked.abort(new Error(`stopped by ${signal}`)))
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+    const abort = (): void => asked.abort(new Error(`stopped by ${signal}`))
+    process.once(signal, abort)
+    until?.addEventListener('abort', () => void process.off(signal, abort))
+  }
   return asked.signal
 }
 

@@ -111,3 +111,22 @@ t.test('the input of a command that failed is not run as commands', async t => {
     'it goes on after a txn that was read to its end',
   )
 })
+
+t.test('a signal stops the script, also during or after a command that handles it', async t => {
+  const input = 'lock l true\ndel k'
+  const stopped = record({ input })
+  t.equal(await run(stopped.io, ['shell']), 130)
+  t.strictSame(
+    stopped.calls.map(({ name }) => name),
+    ['lock', 'release'],
+  )
+
+  let isHandled = false
+  const interruption = (until?: AbortSignal): AbortSignal => {
+    isHandled = true
+    until?.addEventListener('abort', () => (isHandled = false))
+    return new AbortController().signal
+  }
+  t.equal(await run({ ...record({ input }).io, interruption }, ['shell']), 0)
+  t.notOk(isHandled, 'later signals are not swallowed')
+})

@@ -1,9 +1,7 @@
+import { STOPPED } from '../exitStatus.js'
 import type { Io, Screen } from '../io.js'
 import type { Connections } from './connections.js'
 import type { Prompt } from './prompt.js'
-
-/** As shells have it for what was ended by Ctrl-C. */
-const STOPPED = 130
 
 /**
  * Runs a command that Ctrl-C ends, and nothing else with it. One that asks for the interruption ends by itself, unless Ctrl-C comes

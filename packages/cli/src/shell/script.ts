@@ -1,4 +1,4 @@
-import { BAD_INPUT, DONE, FAILED } from '../exitStatus.js'
+import { BAD_INPUT, DONE, FAILED, STOPPED } from '../exitStatus.js'
 import type { Io } from '../io.js'
 import { flagsLast } from '../leadingFlags.js'
 import { execute, withoutProgram, type Shell } from './session.js'
@@ -33,10 +33,12 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
     const refused = split.kind === 'refused' ? split.reason : null
     const words = split.kind === 'words' ? split.words.map(word => word.text) : []
     const endedAt = number
-    const status = refused === null ? await execute(shell, io, words) : refuse(io, refused)
+    const { status, isStopped } =
+      refused === null ? await runLine(shell, io, words) : { status: refuse(io, refused), isStopped: false }
     if (status === null) return first
     if (status !== DONE) io.say(`That was line ${begunAt}.`)
     first ||= status
+    if (isStopped) return first || STOPPED
     if (first !== DONE && stopsAtFailure) return first
     if (leavesInput(words, status, number > endedAt)) {
       io.say('The script stops here, because the next lines may be the input of that command.')
@@ -45,6 +47,25 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
   }
   if (begun === '') return first
   return first || refuse(io, `the input ends inside a quote, in the command that starts on line ${begunAt}`)
+}
+
+interface Outcome {
+  readonly status: number | null
+  readonly isStopped: boolean
+}
+
+/** A command that handles signals does so only while it runs, and they are meant for the whole script. */
+async function runLine(shell: Shell, io: Io, words: readonly string[]): Promise<Outcome> {
+  const over = new AbortController()
+  const signals: AbortSignal[] = []
+  const interruption = (): AbortSignal => {
+    const signal = io.interruption(over.signal)
+    signals.push(signal)
+    return signal
+  }
+  const status = await execute(shell, { ...io, interruption }, words)
+  over.abort()
+  return { status, isStopped: signals.some(({ aborted }) => aborted) }
 }
 
 /** Run as commands, the rest of a transaction would carry out both of its branches. */
