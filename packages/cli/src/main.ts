@@ -2,7 +2,7 @@ import { fstatSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { calledAs, versionAsCalled } from './calledAs.js'
 import { givenArguments } from './commandLine.js'
-import { GOES_ON } from './exitStatus.js'
+import { FAILED, GOES_ON } from './exitStatus.js'
 import { linesOf } from './inputLines.js'
 import { runningCluster } from './dev/runningCluster.js'
 import type { Environment, Io } from './io.js'
@@ -13,10 +13,14 @@ import { readSecret } from './terminal.js'
 
 /** The process behind the command. */
 
+let closedOutputError: string | null = null
+
 // A reader that has seen enough (`| head`) closes the pipe; that is no failure of ours.
 process.stdout.on('error', error => {
   if ((error as NodeJS.ErrnoException).code !== 'EPIPE') throw error
-  process.exit()
+  if (closedOutputError === null) process.exit()
+  io.say(closedOutputError)
+  process.exit(FAILED)
 })
 
 // Nobody hears what went wrong; that is no reason to go wrong.
@@ -85,6 +89,7 @@ const io: Io = {
   env: environment(),
   write: output => void process.stdout.write(output),
   say: line => void process.stderr.write(`${line}\n`),
+  failOnClosedOutput: line => void (closedOutputError = line),
   readInput,
   inputBytes,
   readLines: () => linesOf(process.stdin),

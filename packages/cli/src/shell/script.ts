@@ -6,6 +6,9 @@ import { splitLine } from './words.js'
 
 /** Runs the lines of a file or a pipe. Goes on after a failure, unless told otherwise; the status is that of the first one. */
 export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<number> {
+  shell.io.failOnClosedOutput?.(
+    'Error: standard output was closed, so the script may not have run to its end.',
+  )
   const source = shell.io.readLines()[Symbol.asyncIterator]()
   let number = 0
   const next = (): Promise<IteratorResult<string>> => {

@@ -1,9 +1,11 @@
 import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { Cluster } from './cluster.js'
-import { KVORUM, kvorum } from './program.js'
+import { cleanEnvironment, KVORUM, kvorum } from './program.js'
 import { atTerminal, skipWithoutTerminal, type Terminal } from './terminal.js'
 
 t.setTimeout(300_000)
@@ -68,6 +70,15 @@ t.test('a script: goes on after a failure, and its status tells of it', async t 
   })
   t.match(await kvorum(['shell', '--stop-on-error'], { input, env }), { status: 128, stdout: 'OK\n' })
   t.match(await kvorum(['shell'], { input: 'get b', env }), { status: 0, stdout: 'b\n2\n', stderr: '' })
+})
+
+t.test('a script that a closed pipe cuts short has failed', async t => {
+  const child = spawn(process.execPath, [KVORUM, 'shell'], { env: cleanEnvironment() })
+  await once(child.stdout.destroy(), 'close')
+  child.stdin.write('help\n')
+  const [said] = await Promise.all([text(child.stderr), once(child, 'exit')])
+  t.equal(child.exitCode, 1)
+  t.match(said, /standard output was closed/)
 })
 
 t.test('the live table leaves the terminal as it was', { skip }, async t => {
