@@ -130,3 +130,8 @@ t.test('a signal stops the script, also during or after a command that handles i
   t.equal(await run({ ...record({ input }).io, interruption }, ['shell']), 0)
   t.notOk(isHandled, 'later signals are not swallowed')
 })
+
+t.test('only ASCII white space separates words', async t => {
+  t.strictSame(wordsOf('put k\u3000 \u00a0v\r'), ['put', 'k\u3000', '\u00a0v'])
+  t.equal(await run(record({ input: '\ufeffput k v' }).io, ['shell']), 0, 'a script may begin with a BOM')
+})

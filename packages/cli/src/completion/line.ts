@@ -27,5 +27,5 @@ export async function candidatesAfter(completer: Completer, line: string): Promi
 function lastWord(line: string, split: Exclude<Split, { readonly kind: 'refused' }>): Word {
   if (split.kind === 'open') return split.last
   const last = split.words.at(-1)
-  return last === undefined || /(^|[^\\])\s$/.test(line) ? { text: '', from: line.length } : last
+  return last === undefined || /(^|[^\\])[ \t-\r]$/.test(line) ? { text: '', from: line.length } : last
 }

@@ -29,7 +29,7 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
   let [begun, begunAt] = ['', 0]
   for await (const text of lines) {
     if (begun === '') begunAt = number
-    const line = `${begun}${text}`
+    const line = `${begun}${text}`.replace(/^\ufeff/, '')
     const split = splitLine(line)
     begun = split.kind === 'open' ? `${line}\n` : ''
     if (split.kind === 'open') continue

@@ -14,9 +14,11 @@ export type Split =
   | { readonly kind: 'refused'; readonly reason: string }
 
 const PIECE =
-  /'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"|\$'((?:[^'\\]|\\[\s\S])*)'|\\([\s\S])|((?:[^\s'"\\$|&;<>]|\$(?!'))+)/y
+  /'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"|\$'((?:[^'\\]|\\[\s\S])*)'|\\([\s\S])|((?:[^ \t-\r'"\\$|&;<>]|\$(?!'))+)/y
 const OPERATOR = /[|&;<>]/
-const BLANK = /(?:\s|\\\n)+/y
+/** Not \s: a no-break or ideographic space is part of a word. */
+const SPACE = /[ \t-\r]/
+const BLANK = /(?:[ \t-\r]|\\\n)+/y
 
 /**
  * Words as a POSIX shell splits and quotes them: '...', "...", backslashes, $'...' with escapes such as \n and \xff, and comments
@@ -27,7 +29,7 @@ export function splitLine(line: string): Split {
   for (let at = skipBlank(line, 0); at < line.length; at = skipBlank(line, at)) {
     const from = at
     let text = ''
-    while (at < line.length && !/\s/.test(line[at]!)) {
+    while (at < line.length && !SPACE.test(line[at]!)) {
       if (OPERATOR.test(line[at]!)) return refusedOperator(line[at]!)
       PIECE.lastIndex = at
       const match = PIECE.exec(line)
