@@ -8,17 +8,17 @@ import { accepted, rejected, type Parsed } from './parsed.js'
  * Flags that the server has, too. In its environment, a container's for example, `KVORUM_MAX_REQUEST_BYTES` is meant for it and
  * not for the command.
  */
-export const OF_SERVERS: readonly string[] = [
-  'max-request-bytes',
-  'discovery-srv',
-  'discovery-srv-name',
-  'debug',
-]
+export const OF_SERVERS: readonly string[] = ['max-request-bytes', 'discovery-srv', 'discovery-srv-name', 'debug']
+
+/** The first one that is set counts. */
+export function variableNames(flag: string): string[] {
+  const own = flag.toUpperCase().replaceAll('-', '_')
+  return [...(OF_SERVERS.includes(flag) ? [] : [`KVORUM_${own}`]), `ETCDCTL_${own}`]
+}
 
 /** The variable of a flag: `KVORUM_DIAL_TIMEOUT`, or as etcdctl spells it. Null: neither says anything. */
 function variableOf(flag: string, env: Environment): { readonly name: string; readonly text: string } | null {
-  const own = flag.toUpperCase().replaceAll('-', '_')
-  for (const name of [...(OF_SERVERS.includes(flag) ? [] : [`KVORUM_${own}`]), `ETCDCTL_${own}`]) {
+  for (const name of variableNames(flag)) {
     const text = env[name]?.trim() ?? ''
     if (text !== '') return { name, text }
   }

@@ -135,3 +135,13 @@ t.test('only ASCII white space separates words', async t => {
   t.strictSame(wordsOf('put k\u3000 \u00a0v\r'), ['put', 'k\u3000', '\u00a0v'])
   t.equal(await run(record({ input: '\ufeffput k v' }).io, ['shell']), 0, 'a script may begin with a BOM')
 })
+
+t.test('a flag of the shell overrides the environment, also with its default value', async t => {
+  const env = { KVORUM_USER: 'root:x', ETCDCTL_INSECURE_SKIP_TLS_VERIFY: 'true' }
+  const { io, connects } = record({ input: 'get k', env })
+  await run(io, ['shell', '--user=', '--insecure-skip-tls-verify=false'])
+  t.strictSame(
+    connects.map(({ auth, tls }) => [auth, tls]),
+    [[null, null]],
+  )
+})

@@ -6,7 +6,7 @@ import { endpointsOf } from '../globals.js'
 import type { Io } from '../io.js'
 import { accepted } from '../parsed.js'
 import { Connections } from '../shell/connections.js'
-import { asVariables } from '../shell/defaults.js'
+import { withFlags } from '../shell/defaults.js'
 import { openHistory } from '../shell/history.js'
 import { runScript } from '../shell/script.js'
 import { converse, type Shell } from '../shell/session.js'
@@ -39,7 +39,7 @@ export const shell = (commands: () => readonly Command[], run: Shell['run']): Co
     rest: { least: 0, most: 0 },
     prepare: ({ flags }) => accepted(flags),
     run: async (io, globals, flags) => {
-      const own: Io = { ...io, env: { ...io.env, ...asVariables(globals) } }
+      const own: Io = { ...io, env: withFlags(io.env, globals) }
       const connections = new Connections(options => io.connect(options))
       const program = [process.execPath, process.argv[1] ?? '']
       const shared: Shell = { io: own, commands: commands(), connections, run, program }

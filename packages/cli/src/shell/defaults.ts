@@ -1,20 +1,25 @@
 import { GLOBALS, type GlobalValues } from '../globals.js'
 import type { Environment } from '../io.js'
-import { OF_SERVERS } from '../variables.js'
+import { variableNames } from '../variables.js'
+
+/** `given` already includes the variables of `env`. Left there, they would override a flag that was set to its default. */
+export function withFlags(env: Environment, given: GlobalValues): Environment {
+  const replaced = new Set(Object.keys(GLOBALS).flatMap(variableNames))
+  const others = Object.entries(env).filter(([name]) => !replaced.has(name))
+  return { ...Object.fromEntries(others), ...asVariables(given) }
+}
 
 /** The flags that the shell was given, as variables: they then count for every command that does not say otherwise. */
-export function asVariables(given: GlobalValues): Environment {
+function asVariables(given: GlobalValues): Environment {
   const { user, password } = given
   // Together, so that a command with another --user is not given this one's password.
   const isJoined = password !== '' && user !== '' && !user.includes(':')
   const globals = isJoined ? { ...given, user: `${user}:${password}`, password: '' } : given
-  const without = isJoined ? { KVORUM_PASSWORD: '', ETCDCTL_PASSWORD: '' } : {}
   const entries = Object.entries(GLOBALS).flatMap(([name, flag]) => {
     const value = globals[name as keyof GlobalValues]
     if (value === flag.fallback) return []
     const unit = 'argument' in flag && flag.argument === 'duration' ? 'ms' : ''
-    const owner = OF_SERVERS.includes(name) ? 'ETCDCTL' : 'KVORUM'
-    return [[`${owner}_${name.toUpperCase().replaceAll('-', '_')}`, `${String(value)}${unit}`]]
+    return [[variableNames(name)[0]!, `${String(value)}${unit}`]]
   })
-  return { ...without, ...(Object.fromEntries(entries) as Environment) }
+  return Object.fromEntries(entries) as Environment
 }
