@@ -1,4 +1,6 @@
+import { EventEmitter, once } from 'node:events'
 import t from 'tap'
+import type { Io } from '#src/io.js'
 import { run } from '#src/run.js'
 import { base64, pair, record, type Script } from './fakes.js'
 
@@ -72,4 +74,27 @@ t.test('the interactive watch takes lines', async t => {
   t.match(err, /end of input; all watches are closed/)
   const failing = await play('watch -i', { input: 'watch k -- false', programs: ['ended with status 1'] })
   t.match(failing, { status: 1, err: /the command false ended with status 1/ })
+})
+
+t.test('interactive watches end with their command, even if the connection stays open', async t => {
+  const recorder = record({ watch: EVENTS, input: 'watch k -- echo' })
+  const stream = new EventEmitter()
+  const connect: Io['connect'] = async options => {
+    const connection = await recorder.io.connect(options)
+    return {
+      ...connection,
+      watch: async function* (request) {
+        try {
+          await once(stream, 'change')
+          yield* connection.watch(request)
+        } finally {
+          stream.emit('end')
+        }
+      },
+    }
+  }
+  await run({ ...recorder.io, connect }, ['watch', '-i'])
+  stream.emit('change')
+  await once(stream, 'end')
+  t.strictSame([recorder.out(), recorder.programs], ['', []])
 })

@@ -16,16 +16,22 @@ type Line = WatchPlan | 'progress'
  */
 export async function watchInteractively(io: Io, connection: Connection, out: Printer): Promise<number> {
   const controls: WatchControl[] = []
+  const over = new AbortController()
+  const watching: Connection = {
+    ...connection,
+    watch: (request, control) => until(over.signal, connection.watch(request, control)),
+  }
   const ended = new Promise<void>((resolve, reject) => {
     const begin = (plan: WatchPlan): void => {
       const control: WatchControl = { askProgress: null }
       controls.push(control)
-      followWatch(io, connection, out, plan, control).then(end => {
+      followWatch(io, watching, out, plan, control).then(end => {
         if (end === 'commandFailed') resolve()
       }, reject)
     }
     const read = async (): Promise<void> => {
       for await (const line of io.readLines()) {
+        if (over.signal.aborted) return
         const parsed = parseLine(line, io)
         if (!parsed.ok) io.say(`Invalid command ${line} (${parsed.reason})`)
         else if (parsed.value === 'progress') for (const { askProgress } of controls) askProgress?.()
@@ -39,7 +45,19 @@ export async function watchInteractively(io: Io, connection: Connection, out: Pr
     await ended
     return FAILED
   } finally {
+    over.abort()
     io.closeInput()
+  }
+}
+
+/** In the shell the connection stays open, and its watches with it. */
+async function* until<Value>(
+  over: AbortSignal,
+  source: AsyncIterable<Value>,
+): AsyncGenerator<Value, void, undefined> {
+  for await (const value of source) {
+    if (over.aborted) return
+    yield value
   }
 }
 
