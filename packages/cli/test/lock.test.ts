@@ -44,3 +44,11 @@ t.test('an election has a proposal, or listeners', async t => {
   for (const argv of ['elect e', 'elect e me -l'])
     t.match(await play(argv), { status: 128, err: /either a proposal or --listen/ })
 })
+
+t.test('a lock that cannot be printed is released', async t => {
+  for (const argv of ['lock l', 'elect e me']) {
+    const { status, recorder } = await play(argv, { answers: { [RANGE]: new Error('no answer') } })
+    t.equal(status, 1)
+    t.equal(recorder.calls.at(-1)?.name, 'release')
+  }
+})

@@ -3,7 +3,7 @@ import type { pb } from '@kvorum/protocol'
 import { isText } from '../byteText.js'
 import { defineClientCommand, type Command } from '../command.js'
 import { DONE, FAILED } from '../exitStatus.js'
-import type { HeldLock } from '../connection.js'
+import type { Connection, HeldLock } from '../connection.js'
 import { count, toggle } from '../flag.js'
 import { printAnswer } from '../format/answer.js'
 import { createPrinter, printPair, type Printer } from '../format/printer.js'
@@ -48,7 +48,7 @@ const lock = defineClientCommand<typeof LOCK_FLAGS, LockPlan>({
       const stop = io.interruption()
       const held = await connection.lock(name, { ttl, value: EMPTY, signal: stop })
       if (command.length > 0) return runLocked(io, held, command)
-      show(createPrinter(io, globals), await connection.call(RANGE, { key: held.key }))
+      await showHeld(createPrinter(io, globals), connection, held)
       return holdUntil(io, held, stop)
     }),
 })
@@ -75,6 +75,16 @@ const show = (out: Printer, response: pb.RangeResponse): void =>
       for (const kv of response.kvs) printPair(out, kv)
     },
   })
+
+/** Releases the lock if that fails: the shell keeps the connection, which would renew it for ever. */
+async function showHeld(out: Printer, connection: Connection, held: HeldLock): Promise<void> {
+  try {
+    show(out, await connection.call(RANGE, { key: held.key }))
+  } catch (error) {
+    await held.release().catch(() => undefined)
+    throw error
+  }
+}
 
 async function holdUntil(io: Io, held: HeldLock, stop: AbortSignal): Promise<number> {
   const either = AbortSignal.any([stop, held.signal])
@@ -122,7 +132,7 @@ const elect = defineClientCommand<typeof ELECT_FLAGS, ElectPlan>({
       if (proposal === null) return observeElection(connection, name, response => show(out, response))
       const stop = io.interruption()
       const held = await connection.lock(name, { ttl, value: proposal, signal: stop })
-      show(out, await connection.call(RANGE, { key: held.key }))
+      await showHeld(out, connection, held)
       return holdUntil(io, held, stop)
     }),
 })
