@@ -1,4 +1,5 @@
 import t from 'tap'
+import type { Io } from '#src/io.js'
 import { run } from '#src/run.js'
 import { pair, record, type Script } from './fakes.js'
 
@@ -51,4 +52,14 @@ t.test('a lock that cannot be printed is released', async t => {
     t.equal(status, 1)
     t.equal(recorder.calls.at(-1)?.name, 'release')
   }
+})
+
+t.test('the status is that of the failed command, even if the lock cannot be released', async t => {
+  const { io } = record({ programs: ['ended with status 7'] })
+  const release = (): Promise<void> => Promise.reject(new Error('no server can be reached'))
+  const connect: Io['connect'] = async options => {
+    const connection = await io.connect(options)
+    return { ...connection, lock: async (...asked) => ({ ...(await connection.lock(...asked)), release }) }
+  }
+  t.equal(await run({ ...io, connect }, ['lock', 'l', 'false']), 7)
 })

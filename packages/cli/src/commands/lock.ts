@@ -60,10 +60,15 @@ async function runLocked(io: Io, held: HeldLock, command: readonly string[]): Pr
   })
   if (held.signal.aborted)
     io.say('Error: the lock was lost while the command ran, and another client may have taken it.')
-  if (failure !== null) io.say(`Error: the command ${command[0]} ${failure.reason}.`)
+  if (failure !== null) {
+    io.say(`Error: the command ${command[0]} ${failure.reason}.`)
+    await held
+      .release()
+      .catch(() => io.say('Warning: the lock could not be released, and ends with its TTL.'))
+    // As etcdctl: whoever asks for the status means the command.
+    return failure.status
+  }
   await held.release()
-  // As etcdctl: whoever asks for the status means the command.
-  if (failure !== null) return failure.status
   return held.signal.aborted ? FAILED : DONE
 }
 
