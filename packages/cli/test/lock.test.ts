@@ -63,3 +63,10 @@ t.test('the status is that of the failed command, even if the lock cannot be rel
   }
   t.equal(await run({ ...io, connect }, ['lock', 'l', 'false']), 7)
 })
+
+t.test('a listener says why its watch was canceled', async t => {
+  t.match(await play('elect e -l', { watch: [{ canceled: true, compact_revision: '9' }] }), {
+    status: 1,
+    err: /the history before revision 9 has been compacted/,
+  })
+})

@@ -1,7 +1,8 @@
 import { concatBytes, prefixEnd, utf8 } from '@kvorum/model'
 import { pb } from '@kvorum/protocol'
-import { DONE, FAILED } from '../exitStatus.js'
+import { DONE } from '../exitStatus.js'
 import type { Connection } from '../connection.js'
+import { whyCanceled } from './follow.js'
 
 /** Tells who leads an election, and again whenever that or the proposal has changed. */
 export async function observeElection(
@@ -27,7 +28,7 @@ export async function observeElection(
   }
   const begun = await look()
   for await (const response of connection.watch({ ...range, start_revision: begun + 1 })) {
-    if (response.canceled) return FAILED
+    if (response.canceled) throw new Error(whyCanceled(response))
     if (response.events.length > 0) await look()
   }
   return DONE

@@ -20,7 +20,7 @@ export async function followWatch(
 ): Promise<WatchEnd> {
   for await (const response of connection.watch(request, control)) {
     if (response.canceled) {
-      sayCanceled(io, response)
+      io.say(`Error: ${whyCanceled(response)}`)
       return 'canceled'
     }
     printResponse(out, response)
@@ -44,9 +44,12 @@ const variablesOf = (response: pb.WatchResponse, event: pb.Event): Environment =
 
 const NOTHING = new Uint8Array(0)
 
-function sayCanceled(io: Io, { compact_revision: compacted, cancel_reason: reason }: pb.WatchResponse): void {
+export function whyCanceled({
+  compact_revision: compacted,
+  cancel_reason: reason,
+}: pb.WatchResponse): string {
   const why = compacted > 0 ? `the history before revision ${compacted} has been compacted` : reason
-  io.say(`Error: the server canceled the watch: ${why === '' ? 'no reason given' : why}`)
+  return `the server canceled the watch: ${why === '' ? 'no reason given' : why}`
 }
 
 function printResponse(out: Printer, response: pb.WatchResponse): void {
