@@ -2,6 +2,8 @@ import t from 'tap'
 import { codec, pb } from '@kvorum/protocol'
 import { draw } from '#src/live/draw.js'
 import type { MemberView, View } from '#src/live/view.js'
+import { run } from '#src/run.js'
+import { record } from './fakes.js'
 
 const HEADING = { time: '12:00:00', rate: 41.6 }
 const { SPLITTING, STEADY } = pb.ShardState
@@ -106,4 +108,18 @@ t.test('without a leader nobody knows the shards', async t => {
     hasColours: false,
   })
   t.equal(lines.at(-1), 'The shards are not known: no answer within 1 s')
+})
+
+t.test('no connection is closed while many members are asked', async t => {
+  const members = Array.from({ length: 20 }, (_, at) => ({
+    ID: `${at + 1}`,
+    clientURLs: [`http://n${at}:1`],
+  }))
+  const recorder = record({ answers: { 'etcdserverpb.Cluster/MemberList': { members } } })
+  const stop = new AbortController()
+  const write = (): void => {
+    t.equal(recorder.closed(), 0)
+    stop.abort()
+  }
+  t.equal(await run({ ...recorder.io, write, interruption: () => stop.signal }, ['status', '--watch']), 0)
 })

@@ -18,7 +18,8 @@ const [HOME, END_OF_LINE, END_OF_SCREEN] = ['\x1b[H', '\x1b[K', '\x1b[J']
 /** Shows a cluster until it is stopped: in place at a terminal, else one block after the other. */
 export async function followStatus(io: Io, globals: GlobalValues, intervalMs: number): Promise<number> {
   const stop = io.interruption()
-  const connections = new Connections(options => io.connect(options))
+  // All are in use at once: one for each given endpoint and each URL of a member.
+  const connections = new Connections(options => io.connect(options), Infinity)
   const observer = new Observer({ ...io, connect: options => connections.connect(options) }, globals)
   const { screen } = io
   const shown = screen !== null ? onScreen(screen) : inBlocks(io)

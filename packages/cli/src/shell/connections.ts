@@ -7,8 +7,11 @@ const OPEN_MAX = 16
 export class Connections {
   readonly #connect: Io['connect']
   readonly #open = new Map<string, Promise<Connection>>()
+  readonly #openMax: number
 
-  constructor(connect: Io['connect']) {
+  /** One more than `openMax` closes all others, including those in use. */
+  constructor(connect: Io['connect'], openMax = OPEN_MAX) {
+    this.#openMax = openMax
     this.#connect = connect
   }
 
@@ -16,7 +19,7 @@ export class Connections {
     const name = JSON.stringify(options)
     const known = this.#open.get(name)
     if (known !== undefined) return lent(await known)
-    if (this.#open.size >= OPEN_MAX) await this.close()
+    if (this.#open.size >= this.#openMax) await this.close()
     const connecting = this.#connect(options)
     this.#open.set(name, connecting)
     try {
