@@ -63,3 +63,9 @@ t.test('what a server would refuse, or warn of', async t => {
   )
   t.match(await check('--help'), { status: 0, out: /Usage: kvorum check-config/ })
 })
+
+t.test('an empty value stays with its flag', async t => {
+  const { status, out, err } = await check('--cert-file', '', '--data-dir', `${folder}/new`)
+  t.equal(status, 0, err)
+  t.match(out, `${folder}/new`)
+})

@@ -23,12 +23,8 @@ export const checkConfig: Command = {
       )
       return DONE
     }
-    const argv =
-      first === '' || first.startsWith('-') ? [first, ...others] : [`--config-file=${first}`, ...others]
-    return check(
-      io,
-      argv.filter(each => each !== ''),
-    )
+    if (first === '') return check(io, others)
+    return check(io, [first.startsWith('-') ? first : `--config-file=${first}`, ...others])
   },
 }
 
