@@ -82,3 +82,11 @@ t.test('a word that is nearly a command or a flag', async t => {
     err: /unknown flag --prefx; the nearest one is --prefix\./,
   })
 })
+
+t.test('base64 is checked at any length', async t => {
+  const statusOf = async (base64: string): Promise<number> =>
+    (await play(['import'], { input: JSON.stringify({ key: 'k', value: { base64 } }) })).status
+  t.equal(await statusOf(Buffer.alloc(8_000_000, 0xff).toString('base64')), 0)
+  for (const text of ['', 'AA', 'AA==', 'AAA', 'AAA=']) t.equal(await statusOf(text), 0, text)
+  for (const text of ['A', '=', 'AA=', 'A===', 'AAAA==', 'A=AA']) t.equal(await statusOf(text), 3, text)
+})

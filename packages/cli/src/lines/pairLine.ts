@@ -36,10 +36,15 @@ export function parsePairLine(line: string): Parsed<Pair> {
   return accepted({ key: keyBytes, value: valueBytes })
 }
 
-const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}(?:==)?|[A-Za-z0-9+/]{3}=?)?$/
+/** Not one pattern with a repeated group, which overflows the stack on a few megabytes. */
+function isBase64(text: string): boolean {
+  const digits = text.replace(/==?$/, '')
+  const isPaddedWell = digits.length === text.length || text.length % 4 === 0
+  return isPaddedWell && digits.length % 4 !== 1 && !/[^A-Za-z0-9+/]/.test(digits)
+}
 
 function bytesOf(found: unknown): Uint8Array | null {
   if (typeof found === 'string') return isText(found) ? Buffer.from(found, 'utf8') : null
   const base64 = (found as { readonly base64?: unknown } | null | undefined)?.base64
-  return typeof base64 === 'string' && BASE64.test(base64) ? Buffer.from(base64, 'base64') : null
+  return typeof base64 === 'string' && isBase64(base64) ? Buffer.from(base64, 'base64') : null
 }
