@@ -64,3 +64,13 @@ t.test('every shell has a script', async t => {
     err: /there is no script for "cmd"; use one of bash, zsh, fish, powershell/,
   })
 })
+
+t.test('keys for history, diff and revert, and shards for a merge', async t => {
+  const answers = {
+    'etcdserverpb.KV/Range': { kvs: [pair('ab', '')] },
+    'kvorum.v1.Shard/List': { shards: [{ shard: 2 }] },
+  }
+  for (const name of ['history', 'diff', 'revert'])
+    t.strictSame(await offered(`${name} a`, { answers }), ['ab'])
+  t.strictSame(await offered('shard merge 1 ', { answers }), ['2'])
+})
