@@ -112,7 +112,7 @@ t.test('shard split', async t => {
     calls: [{ name: SPLIT, request: { at: Buffer.from('m'), shard: 0 } }],
   })
   t.match((await play('shard split --at m --shard 3')).calls, [{ request: { shard: 3 } }])
-  t.match(await play('shard split'), { status: 128, err: /--at is needed/, calls: [] })
+  t.match(await play('shard split'), { status: 128, err: /--at is required/, calls: [] })
   t.match(await play('shard split --at m --shard x'), {
     status: 128,
     err: /"x" is not a shard number/,

@@ -11,7 +11,7 @@ import type { Io } from '../io.js'
 import { Connections } from '../shell/connections.js'
 
 const DETAILS = `bash: source <(kvorum completion bash)          in ~/.bashrc
-zsh:  source <(kvorum completion zsh)           in ~/.zshrc, behind compinit
+zsh:  source <(kvorum completion zsh)           in ~/.zshrc, after compinit
 fish: kvorum completion fish | source           in ~/.config/fish/config.fish
 powershell: kvorum completion powershell | Out-String | Invoke-Expression
 
@@ -38,7 +38,7 @@ export const completion = (commands: () => readonly Command[]): Command =>
     rest: { least: 1, most: 2, areBytes: true },
     prepare: ({ rest: [shell = '', line] }) => {
       if (shell === 'line' && line !== undefined) return accepted({ kind: 'line', line })
-      if (line !== undefined) return rejected(`"${line}" is one argument too many`)
+      if (line !== undefined) return rejected(`"${line}" is an unexpected argument`)
       return isShell(shell)
         ? accepted({ kind: 'script', shell })
         : rejected(`there is no script for "${shell}"; use one of ${Object.keys(SCRIPTS).join(', ')}`)

@@ -72,7 +72,7 @@ const split = defineVerb({
   flags: SPLIT_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: ({ flags }) => {
-    if (flags.at === '') return rejected('--at is needed: a key after the first one of the shard')
+    if (flags.at === '') return rejected('--at is required: the first key of the new shard')
     const shard = flags.shard === '' ? accepted(0) : parseShard(flags.shard)
     if (!shard.ok) return shard
     const at = givenBytes(flags.at, flags)

@@ -45,7 +45,9 @@ export const shell = (commands: () => readonly Command[], run: Shell['run']): Co
       const shared: Shell = { io: own, commands: commands(), connections, run, program }
       try {
         if (io.prompt === null) return await runScript(shared, flags['stop-on-error'])
-        io.say(`Commands go to ${endpointsOf(globals).join(', ')}. help lists them; Ctrl-D leaves.`)
+        io.say(
+          `Commands go to ${endpointsOf(globals).join(', ')}. Type help to list them, or Ctrl-D to exit.`,
+        )
         const path = flags.history.replace(/^~(?=[/\\])/, homedir())
         return await converse(
           shared,

@@ -28,7 +28,7 @@ export function openHistory(path: string, say: (line: string) => void): History 
         appendFileSync(path, `${kept}\n`, { mode: OWNER_ONLY })
       } catch (error) {
         isKept = false
-        say(`The history cannot be kept in ${path} (${(error as NodeJS.ErrnoException).code}).`)
+        say(`The history cannot be saved to ${path} (${(error as NodeJS.ErrnoException).code}).`)
       }
     },
   }
