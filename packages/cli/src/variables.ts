@@ -8,7 +8,12 @@ import { accepted, rejected, type Parsed } from './parsed.js'
  * Flags that the server has, too. In its environment, a container's for example, `KVORUM_MAX_REQUEST_BYTES` is meant for it and
  * not for the command.
  */
-export const OF_SERVERS: readonly string[] = ['max-request-bytes', 'discovery-srv', 'discovery-srv-name', 'debug']
+export const OF_SERVERS: readonly string[] = [
+  'max-request-bytes',
+  'discovery-srv',
+  'discovery-srv-name',
+  'debug',
+]
 
 /** The first one that is set counts. */
 export function variableNames(flag: string): string[] {

@@ -120,7 +120,7 @@ interface Row {
 t.test('what must be text, or has lost its bytes, is refused', async t => {
   const odd = toByteText(Buffer.from('d6d0', 'hex'))
   const rows: readonly (readonly [readonly string[], RegExp])[] = [
-    [['put', LOST, 'v'], /is not UTF-8, and a program.*--escaped, such as \\xd6\\xd0/],
+    [['put', LOST, 'v'], /is not UTF-8, and a wrapper program.*--escaped, such as \\xd6\\xd0/],
     [['get', 'k', '--user', `${odd}:x`], /--user must be UTF-8/],
     [['role', 'add', odd], /must be UTF-8/],
     [['role', 'grant-permission', odd, 'read', 'k'], /the role name must be UTF-8/],

@@ -179,7 +179,7 @@ t.test('what cannot be checked is not registered', async t => {
   // Nobody listens there, and this cluster may check nothing on the loopback.
   const address = `${HOST}:${(await freePorts(1))[0]}`
   const refused = (message: RegExp) => ({ code: 'ERR_KV_INVALID_ARGUMENT', message })
-  await t.rejects(db.register('Web', { address }, { check }), refused(/lowercase letters/))
+  await t.rejects(db.register('Web', { address }, { check }), refused(/letters, digits and hyphens/))
   await t.rejects(db.register('web', { address: 'x' }, { check }), refused(/host and a port/))
   await t.rejects(db.register('web', { address, weight: 0.5 }), refused(/weight has to be a whole number/))
   await t.rejects(db.register('web', { address }, { check: { kind: 'tcp', timeout: 0 } }), refused(/timeout/))
