@@ -62,6 +62,8 @@ t.test('a member that is alone', async t => {
   const first = await start(dataDir, listen, ...at('127.0.0.1'), '--initial-cluster-token=one')
   const ids = idsOf(first)
   await until(() => first.server.node.status().ready, 'the first start')
+  // The last start needs the members in the state store, which a short run never writes.
+  await until(() => first.server.node.status().counters['flushes']! > 0, 'the state store is written')
   await first.server.stop()
   t.notMatch(first.warnings, COUNTS)
 
