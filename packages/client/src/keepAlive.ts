@@ -30,8 +30,9 @@ const LEASES_MAX = 10_000
 
 /**
  * Renews all leases of a client over one stream, each after a third of its time to live. When the stream
- * breaks or leaves a renewal unanswered until the next is due, another is opened and everything is asked again. A lease that was not confirmed for its whole time,
- * counted from when the confirmed request was sent, is lost: the server may have let it go.
+ * breaks or leaves a renewal unanswered until the next is due, another is opened and everything is asked again.
+ * A lease that was not confirmed for its whole time, counted from when the confirmed request was sent, is lost: the
+ * server may have let it go.
  */
 export class KeepAlive {
   readonly #transport: Transport
