@@ -55,7 +55,7 @@ export interface KvNode {
    * not known, because the node is starting or its state is being replaced.
    */
   auth(): AuthState | null
-  /** Hands leaderships to others, refuses new requests, finishes what is under way, flushes and closes. */
+  /** Hands leaderships to others, refuses new requests, finishes those in progress, and closes. */
   stop(): Promise<void>
 }
 

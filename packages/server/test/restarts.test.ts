@@ -12,6 +12,7 @@ import {
 import { database, version } from './etcdDatabase.js'
 import { freePort } from './freePort.js'
 import { configOf, until } from './harness.js'
+import { putKey } from './memberCalls.js'
 
 /**
  * The --initial-... flags are for the first start. What a data directory knows counts at later ones, unless the flags say
@@ -48,6 +49,15 @@ async function start(dataDir: string, ...flags: string[]): Promise<Started> {
 
 const idsOf = ({ server: { node } }: Started) => ({ cluster: node.cluster, self: node.self })
 
+/** A short run may never write the members to the state store: its first batch is cut before they are applied. */
+async function storeMembers(node: RunningServer['node']): Promise<void> {
+  await until(() => node.status().agreedVersion !== '', 'the meta group has applied a command')
+  const flushes = (): number => node.status().counters['flushes']!
+  const before = flushes()
+  await putKey(node, 'forces-a-batch', new Uint8Array(0))
+  await until(() => flushes() > before, 'the next batch goes to the state store')
+}
+
 const COUNTS = /the data directory decides/
 
 t.test('a member that is alone', async t => {
@@ -62,8 +72,7 @@ t.test('a member that is alone', async t => {
   const first = await start(dataDir, listen, ...at('127.0.0.1'), '--initial-cluster-token=one')
   const ids = idsOf(first)
   await until(() => first.server.node.status().ready, 'the first start')
-  // The last start needs the members in the state store, which a short run never writes.
-  await until(() => first.server.node.status().counters['flushes']! > 0, 'the state store is written')
+  await storeMembers(first.server.node)
   await first.server.stop()
   t.notMatch(first.warnings, COUNTS)
 
