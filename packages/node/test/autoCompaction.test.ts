@@ -69,8 +69,52 @@ t.test('revision: every five minutes all but the newest', async t => {
   ])
 })
 
+t.test('revision: numbers that a new oracle skips do not count as kept', async t => {
+  const duty = createCompactionDuty()
+  const look = (revision: number, term: number): number => {
+    moveTarget(duty, { kind: 'revision', keep: 100 }, duty.lookAt, revision, term)
+    return duty.target
+  }
+  look(100, 1)
+  look(200, 1)
+  t.equal(look(500, 1), 400, 'one term: as in etcd')
+  t.equal(look(500, 2), 400, 'an election, and no write since')
+  t.equal(look(10_050, 2), 400, 'the gap shows only now')
+  t.equal(look(10_100, 2), 400)
+  t.equal(look(10_300, 2), 10_200, 'enough was written after the gap')
+  t.equal(look(90_000, 4), 69_900, 'many writes and two elections: at most two gaps more are kept')
+})
+
 const compactRevisionOf = (node: MiniNode): number =>
   node.state.groups.get(groupId(1))!.machine.shard!.compactRevision
+
+t.test('revision: with shards, the last changes can still be read after an election', async t => {
+  const cluster = threeShards({ maintenance: { autoCompaction: { kind: 'revision', keep: 10 } } })
+  const node = cluster.nodes.find(each => each !== cluster.leaderOf(0))!
+  const write = (times: number): number[] =>
+    Array.from({ length: times }, () => revisionOf(cluster.ask(node, put('a', 'v'))))
+  const look = (): void => {
+    for (const { state } of cluster.nodes) state.compactions.lookAt = cluster.now
+    cluster.run(1_000)
+  }
+  write(1)
+  look()
+  write(1)
+  look()
+  const before = write(30)
+  look()
+  t.equal(compactRevisionOf(node), before.at(-11))
+  cluster.ask(cluster.leaderOf(0)!, { kind: 'moveLeader', to: node.id })
+  cluster.until(() => cluster.leaderOf(0) === node)
+  t.ok(write(3)[0]! > before.at(-1)! + 1_000, 'revisions were skipped')
+  look()
+  t.ok(compactRevisionOf(node) <= before.at(-8)!)
+  write(1)
+  look()
+  const after = write(30)
+  look()
+  t.equal(compactRevisionOf(node), after.at(-11), 'and compaction goes on')
+})
 
 const SECOND = { autoCompaction: { kind: 'periodic', retentionMs: 1_000 } } as const
 

@@ -1,12 +1,14 @@
-import { LIMITS, META_GROUP, TRUSTED, type Millis, type Revision } from '@kvorum/model'
+import { LIMITS, META_GROUP, TRUSTED, type Millis, type Revision, type Term } from '@kvorum/model'
 import { openCall } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
 import { standAtCurrent } from '../reads/standing.js'
 import { staysOnlyShard } from '../revisions/denseSwitch.js'
 import { isUnchecked } from '../state/checking.js'
+import { oracleTerm } from '../state/headers.js'
 import type { AutoCompaction } from '../state/maintenance.js'
 import { inOracleMode, leads, metaOf } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
+import { createRevisionGaps, noteMoment, revisionKeeping, type RevisionGaps } from './revisionGaps.js'
 
 /**
  * Compaction without anybody asking, at the times and to the revisions that etcd has:
@@ -26,6 +28,7 @@ export interface CompactionDuty {
   compactAt: Millis
   /** Oldest first; the first one is the newest that is old enough, if any is. */
   notes: { readonly at: Millis; readonly revision: Revision }[]
+  readonly gaps: RevisionGaps
   /** What should be compacted by now. Asked for again until it is. */
   target: Revision
   /** Where some shards are on other members: how far all of them were when last asked, and when they may be asked again. */
@@ -37,6 +40,7 @@ export const createCompactionDuty = (): CompactionDuty => ({
   lookAt: 0,
   compactAt: 0,
   notes: [],
+  gaps: createRevisionGaps(),
   target: 0,
   resolved: 0,
   askAt: 0,
@@ -56,12 +60,19 @@ function stepOf(policy: Policy): Millis {
   return Math.max(periodOf(policy) / NOTES_PER_PERIOD, policy.retentionMs / LIMITS.compactionNotesMax)
 }
 
-/** Moves the target to what should be gone at `now`. To be called whenever `lookAt` has come. */
-export function moveTarget(duty: CompactionDuty, policy: Policy, now: Millis, revision: Revision): void {
+/** Moves the target to what should be gone at `now`. To be called whenever `lookAt` has come. `term` is the oracle's. */
+export function moveTarget(
+  duty: CompactionDuty,
+  policy: Policy,
+  now: Millis,
+  revision: Revision,
+  term: Term = 0,
+): void {
   const isFirst = duty.lookAt === 0
   duty.lookAt = now + stepOf(policy)
   if (policy.kind === 'revision') {
-    if (!isFirst) duty.target = Math.max(duty.target, revision - policy.keep)
+    noteMoment(duty.gaps, { revision, term })
+    if (!isFirst) duty.target = Math.max(duty.target, revisionKeeping(duty.gaps, policy.keep))
     return
   }
   const { notes } = duty
@@ -85,7 +96,7 @@ export function driveAutoCompaction(turn: Turn): void {
   const shard = group?.machine.shard ?? null
   if (group !== undefined && !isUsable(group)) return
   if (inOracleMode(state)) {
-    moveTarget(compactions, autoCompaction, now, newestRevision(state))
+    moveTarget(compactions, autoCompaction, now, newestRevision(state), oracleTerm(state))
     compactAll(turn, compactions.target)
     askOtherShards(turn)
     return
