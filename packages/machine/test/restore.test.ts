@@ -41,8 +41,7 @@ function backup(shard: Shard): NumberedChange[] {
     page !== null;
     page = drive(shard, nextOldVersions(old))
   ) {
-    const rows = page.map(({ row }) => row)
-    const versions = drive(shard, loadOldVersions(reader, rows))
+    const versions = drive(shard, loadOldVersions(reader, page))
     page.forEach(({ revision, sub }, i) => found.push({ revision, sub, kind: 'put', kv: versions[i]! }))
   }
   found.sort((a, b) => a.revision - b.revision || a.sub - b.sub)

@@ -236,3 +236,26 @@ t.test('a file of changes has what comes after a revision, and nothing is a file
     await t.rejects(bucketOf(t, held, 'changes', 8), /compacted up to revision 9/)
   }
 })
+
+/** Shards elsewhere are not pinned: after so many reads, they answer from a later state. */
+function changingAfter(reads: number, before: HeldState, after: HeldState): HeldState & { left(): number } {
+  let left = reads
+  const shards = before.shards!.map((shard, at) => ({
+    ...shard,
+    fetch: (need: StoreNeed) => (left-- > 0 ? shard : after.shards![at]!).fetch(need),
+  }))
+  return { ...before, shards, left: () => left }
+}
+
+t.test('old keys that change while their shard is read from elsewhere are saved as they were', async t => {
+  const later: Step[] = [put(13, 'a'), { revision: 14, key: 'k', op: 'delete' }]
+  const steps: Step[] = [...STEPS, put(11, 'm'), { revision: 10, key: '', op: 'compact' }]
+  const before = heldAfter(SHARDS, steps, 12, true)
+  const after = heldAfter(SHARDS, [...steps, ...later], 12, true)
+  const expected = await bucketOf(t, before, 'key')
+  for (let reads = 0; ; reads++) {
+    const held = changingAfter(reads, before, after)
+    t.strictSame(await bucketOf(t, held, 'key').catch(String), expected, `after ${reads} reads`)
+    if (held.left() >= 0) break
+  }
+})

@@ -33,12 +33,11 @@ export interface NumberedChange {
   readonly kv: KeyValue
 }
 
-/** Where a version from before the compact revision lies. */
+/** Names a version from before the compact revision. Not by its row: that changes when the key does. */
 export interface OldVersion {
   readonly revision: Revision
   readonly sub: number
-  /** Its row: of the current table or of the past one. */
-  readonly row: Uint8Array
+  readonly key: Uint8Array
 }
 
 export interface OldVersions {
@@ -59,7 +58,7 @@ export const openOldVersions = (reader: Reader): OldVersions => ({
       : [rowsOfKeys(TABLES.current, reader.range), rowsOfKeys(TABLES.past, reader.range)],
 })
 
-/** The next of them, possibly none; null behind the last. */
+/** The next of them, possibly none; null behind the last. One whose key changes meanwhile may be named twice. */
 export function* nextOldVersions({ reader, tables }: OldVersions): Step<OldVersion[] | null> {
   const table = tables[0]
   if (table === undefined) return null
@@ -70,21 +69,35 @@ export function* nextOldVersions({ reader, tables }: OldVersions): Step<OldVersi
   for (const { key, value } of page.rows) {
     const version = versionOf(reader, key, value)
     if (version !== null && version.mod < reader.compactRevision) {
-      found.push({ revision: version.mod, sub: version.sub ?? 0, row: key })
+      found.push({ revision: version.mod, sub: version.sub ?? 0, key: version.key })
     }
   }
   return found
 }
 
-/** The versions behind rows that `nextOldVersions` named, in their order. */
-export function* loadOldVersions(reader: Reader, rows: readonly Uint8Array[]): Step<KeyValue[]> {
-  const values = yield* getRows(reader.view, rows)
-  return rows.map((row, i) => {
-    const value = values[i] ?? null
-    const version = value === null ? null : versionOf(reader, row, value)
-    if (version === null) throw new CorruptRecordError(row, 'the version is gone')
+/** The versions that `nextOldVersions` named, in their order. */
+export function* loadOldVersions(reader: Reader, named: readonly OldVersion[]): Step<KeyValue[]> {
+  const current = yield* versionsIn(
+    reader,
+    named.map(({ key }) => currentKey(key)),
+  )
+  const isCurrent = ({ revision }: OldVersion, i: number): boolean => current[i]?.mod === revision
+  const replaced = named.filter((old, i) => !isCurrent(old, i))
+  const past = yield* versionsIn(
+    reader,
+    replaced.map(({ key, revision }) => pastKey(key, revision)),
+  )
+  let next = 0
+  return named.map((old, i) => {
+    const version = (isCurrent(old, i) ? current[i] : past[next++]) ?? null
+    if (version === null) throw new CorruptRecordError(pastKey(old.key, old.revision), 'the version is gone')
     return version
   })
+}
+
+function* versionsIn(reader: Reader, rows: readonly Uint8Array[]): Step<(KeyValue | null)[]> {
+  const values = yield* getRows(reader.view, rows)
+  return values.map((value, i) => (value === null ? null : versionOf(reader, rows[i]!, value)))
 }
 
 /** Null where it cannot be read at the compact revision or later. */

@@ -289,8 +289,7 @@ async function fillOldVersions(
       }
     }
     for await (const page of order.sorted(VERSIONS_MAX)) {
-      const rows = page.map(({ row }) => row)
-      const versions = await loadEach(readers, rows)
+      const versions = await loadEach(readers, page)
       versions.forEach((kv, i) => {
         const { revision, sub } = page[i]!
         // Numbers count within a shard; those of a transaction over several must differ in the file.

@@ -16,10 +16,10 @@ import {
   loadOldVersions,
   nextChanges,
   openChanges,
-  userKeyOf,
   type Changes,
   type Machine,
   type NumberedChange,
+  type OldVersion,
   type Reader,
   type Step,
 } from '@kvorum/machine'
@@ -94,26 +94,26 @@ function checkWhole(ranges: readonly KeyRange[]): void {
   if (at !== null) throw new HeldStateLost('a shard was cut meanwhile')
 }
 
-/** The versions that the rows name, of whichever shard, in their order. The readers are in the order of their keys. */
+/** The versions that are named, of whichever shard, in their order. The readers are in the order of their keys. */
 export async function loadEach(
   readers: readonly ShardReader[],
-  rows: readonly Uint8Array[],
+  named: readonly OldVersion[],
 ): Promise<KeyValue[]> {
   const [first] = readers
-  if (readers.length === 1 && first !== undefined) return first.run(loadOldVersions(first.reader, rows))
-  const byReader = new Map<ShardReader, Uint8Array[]>()
-  for (const row of rows) {
-    const owner = readerOf(readers, userKeyOf(row) ?? new Uint8Array(0))
+  if (readers.length === 1 && first !== undefined) return first.run(loadOldVersions(first.reader, named))
+  const byReader = new Map<ShardReader, OldVersion[]>()
+  for (const old of named) {
+    const owner = readerOf(readers, old.key)
     const others = byReader.get(owner)
-    if (others === undefined) byReader.set(owner, [row])
-    else others.push(row)
+    if (others === undefined) byReader.set(owner, [old])
+    else others.push(old)
   }
-  const loaded = new Map<Uint8Array, KeyValue>()
+  const loaded = new Map<OldVersion, KeyValue>()
   for (const [{ reader, run }, own] of byReader) {
     const versions = await run(loadOldVersions(reader, own))
-    own.forEach((row, at) => loaded.set(row, versions[at]!))
+    own.forEach((old, at) => loaded.set(old, versions[at]!))
   }
-  return rows.map(row => loaded.get(row)!)
+  return named.map(old => loaded.get(old)!)
 }
 
 /** They cover all keys. */

@@ -5,7 +5,7 @@ import { EncryptedEngine, LevelEngine, type Engine } from '@kvorum/storage'
 import { passingCipher } from '../encryption/passingCipher.js'
 
 /**
- * Sorts where versions lie by the revision they were written at. There may be as many of them as there are keys,
+ * Sorts versions by the revision they were written at. There may be as many of them as there are keys,
  * so they are sorted on disk: by a LevelDB of its own, which is thrown away afterwards.
  */
 export class VersionOrder {
@@ -25,9 +25,10 @@ export class VersionOrder {
     return new VersionOrder(directory, engine)
   }
 
+  /** One that is added twice comes out once. */
   async add(versions: readonly OldVersion[]): Promise<void> {
-    const writes: StoreWrite[] = versions.map(({ revision, sub, row }) => ({
-      key: new ByteWriter(64).u64(BigInt(revision)).u32(sub).raw(row).finish(),
+    const writes: StoreWrite[] = versions.map(({ revision, sub, key }) => ({
+      key: new ByteWriter(64).u64(BigInt(revision)).u32(sub).raw(key).finish(),
       value: Buffer.alloc(0),
     }))
     await this.#engine.batch(writes, { sync: false })
@@ -54,5 +55,5 @@ export class VersionOrder {
 
 function parse(key: Uint8Array): OldVersion {
   const input = new ByteReader(key)
-  return { revision: Number(input.u64()), sub: input.u32(), row: key.subarray(12) }
+  return { revision: Number(input.u64()), sub: input.u32(), key: key.subarray(12) }
 }
