@@ -259,3 +259,10 @@ t.test('old keys that change while their shard is read from elsewhere are saved 
     if (held.left() >= 0) break
   }
 })
+
+t.test('a state that was compacted beyond the revision at which it is held is not used', async t => {
+  for (const apart of [false, true]) {
+    await t.rejects(bucketOf(t, heldAfter(SHARDS, COMPACTED, 7, apart), 'key'), HeldStateLost)
+    await t.resolves(bucketOf(t, heldAfter(SHARDS, COMPACTED, 9, apart), 'key'))
+  }
+})

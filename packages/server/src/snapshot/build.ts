@@ -3,6 +3,7 @@ import {
   ALL_KEYS,
   isAllKeys,
   assert,
+  HeldStateLost,
   type HeldState,
   type KeyValue,
   type NodeId,
@@ -90,11 +91,18 @@ export async function buildSnapshot(
   const run = runOn(need => held.fetch(need), signal)
   const meta = await run(loadMeta())
   const shards = await openShards(held, meta, run, signal)
+  checkHeld(shards, held.revision)
   return buildFromShards(
     { meta, shards, revision: held.revision, areApart: held.shards !== undefined },
     directory,
     plan,
   )
+}
+
+/** The revision is chosen before the rows are read, and the shards go on in between. */
+function checkHeld(shards: readonly OpenShard[], revision: Revision | null): void {
+  if (revision !== null && shards.some(({ machine }) => machine.compactRevision > revision))
+    throw new HeldStateLost(`revision ${revision} was compacted meanwhile`)
 }
 
 interface OpenState extends Pick<HeldState, 'revision'> {
