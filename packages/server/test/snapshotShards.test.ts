@@ -266,3 +266,8 @@ t.test('a state that was compacted beyond the revision at which it is held is no
     await t.resolves(bucketOf(t, heldAfter(SHARDS, COMPACTED, 9, apart), 'key'))
   }
 })
+
+t.test('a state that was asked for before the first split, and opened after it, is not used', async t => {
+  for (const onMap of [[ALL_KEYS], SHARDS])
+    await t.rejects(bucketOf(t, heldAfter(SHARDS, STEPS, null, false, onMap), 'key'), HeldStateLost)
+})

@@ -103,6 +103,8 @@ export async function buildSnapshot(
 function checkHeld(shards: readonly OpenShard[], revision: Revision | null): void {
   if (revision !== null && shards.some(({ machine }) => machine.compactRevision > revision))
     throw new HeldStateLost(`revision ${revision} was compacted meanwhile`)
+  if (revision === null && shards.some(({ machine }) => !isAllKeys(machine.range)))
+    throw new HeldStateLost('the only shard was split meanwhile')
 }
 
 interface OpenState extends Pick<HeldState, 'revision'> {
@@ -151,7 +153,7 @@ function asOne({ shards, revision, areApart }: OpenState): Pick<Source, 'machine
   const [first] = shards
   assert(first !== undefined, () => 'the held state has a shard')
   // The only shard on the map may have been split a moment ago.
-  if (shards.length === 1 && !areApart && (revision === null || isAllKeys(first.machine.range)))
+  if (shards.length === 1 && !areApart && isAllKeys(first.machine.range))
     return { machine: first.machine, revision: revision ?? first.machine.revision, shards }
   assert(revision !== null, () => 'several shards are held at one revision')
   const machines = shards.map(({ machine }) => machine)
