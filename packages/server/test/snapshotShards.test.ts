@@ -47,7 +47,7 @@ interface Step {
   readonly revision: Revision
   readonly key: string
   readonly lease?: LeaseId
-  readonly op: 'put' | 'delete' | 'compact'
+  readonly op: 'put' | 'delete' | 'compact' | 'revoke'
 }
 
 const LEASE = leaseId(7n)
@@ -72,10 +72,12 @@ function heldAfter(
     if (!result.ok) throw new Error(result.error.code)
   }
   apply(machines[0]!, { kind: 'leaseGrant', id: LEASE, ttl: 60 }, null)
-  for (const { revision: stamp, key, op } of steps) {
+  for (const { revision: stamp, key, op, lease = NO_LEASE } of steps) {
     for (const machine of machines) {
       if (op === 'compact') apply(machine, { kind: 'compact', revision: stamp }, null)
-      else if (rangeContains(machine.range, utf8(key))) apply(machine, write(op, key, stamp), stamp)
+      else if (!rangeContains(machine.range, utf8(key))) continue
+      else if (op === 'revoke') apply(machine, { kind: 'leaseRevoke', id: lease }, stamp)
+      else apply(machine, write(op, key, stamp, lease), stamp)
     }
   }
   const replicas = [{ id: replicaId(1), node: nodeId(1n) }]
@@ -119,7 +121,7 @@ function isRowOf(row: Uint8Array, group: GroupId, range: KeyRange): boolean {
   return row.length >= 5 && Buffer.from(row).readUInt32BE(1) === group
 }
 
-function write(kind: 'put' | 'delete', key: string, revision: Revision): ShardCommand {
+function write(kind: 'put' | 'delete', key: string, revision: Revision, lease: LeaseId): ShardCommand {
   const op: Op =
     kind === 'delete'
       ? { kind, range: pointRange(utf8(key)), prevKv: false }
@@ -127,7 +129,7 @@ function write(kind: 'put' | 'delete', key: string, revision: Revision): ShardCo
           kind,
           key: utf8(key),
           value: utf8(`${key} at ${revision}`),
-          lease: NO_LEASE,
+          lease,
           prevKv: false,
           ignoreValue: false,
           ignoreLease: false,
@@ -270,4 +272,18 @@ t.test('a state that was compacted beyond the revision at which it is held is no
 t.test('a state that was asked for before the first split, and opened after it, is not used', async t => {
   for (const onMap of [[ALL_KEYS], SHARDS])
     await t.rejects(bucketOf(t, heldAfter(SHARDS, STEPS, null, false, onMap), 'key'), HeldStateLost)
+})
+
+t.test('a lease that ends after the revision of the file is saved with its keys', async t => {
+  const steps: Step[] = [
+    { ...put(13, 'c'), lease: LEASE },
+    ...['d', 'm', 'y'].map(key => put(14, key)),
+    { revision: 15, key: '', op: 'revoke', lease: LEASE },
+  ]
+  for (const more of [[], [{ revision: 14, key: '', op: 'compact' } as const]]) {
+    const leasesAt = (revision: Revision): Promise<string[]> =>
+      bucketOf(t, heldAfter(SHARDS, [...STEPS, ...steps, ...more], revision), 'lease')
+    t.match(await leasesAt(14), [/^0000000000000007 /], 'without it the key would never expire')
+    t.strictSame(await leasesAt(15), [])
+  }
 })

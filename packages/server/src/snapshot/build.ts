@@ -24,6 +24,7 @@ import { codec } from '@kvorum/protocol'
 import { addEntry, closeBucket, openBucket } from '@kvorum/storage'
 import { alarmEntries } from './alarmBucket.js'
 import { authEntries, type BucketEntry, roleEntries, userEntries } from './authBuckets.js'
+import { EndedLeases } from './endedLeases.js'
 import {
   BUCKETS,
   CHANGE_BUCKETS,
@@ -80,7 +81,7 @@ export class CompactedError extends Error {
  * Changes since a revision stand in a bucket `changes` instead of `key`, so that nobody takes them for all there is.
  *
  * Rows come in pages and leave in pages; nothing grows with the number of keys but the list of leases, which
- * the node holds in memory anyway, and the files.
+ * the node holds in memory anyway, the names of keys whose lease has ended since, and the files.
  */
 export async function buildSnapshot(
   held: HeldState,
@@ -120,7 +121,9 @@ export async function buildFromShards(
   directory: string,
   { encrypted = false, since = 0, recovery }: BuildPlan,
 ): Promise<BuiltSnapshot> {
-  const source: Source = { meta: state.meta, ...asOne(state), directory, encrypted, since, recovery }
+  const one = asOne(state)
+  const ended = state.revision === null ? null : new EndedLeases(one.machine.leases)
+  const source: Source = { meta: state.meta, ...one, directory, encrypted, since, recovery, ended }
   const { compactRevision } = source.machine
   if (since > 0 && since < compactRevision) throw new CompactedError(compactRevision)
   const file = await SnapshotFile.create(join(directory, 'database'), encrypted)
@@ -179,6 +182,8 @@ interface Source {
   /** Changes up to here, inclusive, are left out. */
   readonly since: Revision
   readonly recovery: RecoveryRecord | undefined
+  /** Null: keys and leases are of the same moment. */
+  readonly ended: EndedLeases | null
 }
 
 const FIRST_STORAGE_VERSION = '3.6.0'
@@ -258,7 +263,7 @@ function readersOf({ shards, revision, machine: { compactRevision } }: Source): 
 /** `last`: the newest revision that is there already. */
 async function addChanges(
   file: SnapshotFile,
-  { revision, since, machine: { compactRevision } }: Source,
+  { revision, since, ended, machine: { compactRevision } }: Source,
   readers: readonly ShardReader[],
   last: Revision,
 ): Promise<void> {
@@ -267,6 +272,7 @@ async function addChanges(
       const tombstone = kind === 'delete'
       const value = tombstone ? KEY_VALUE.encode({ key: kv.key }) : encodeKeyValue(kv)
       last = addVersion(file, { revision: at.revision, sub, tombstone }, value)
+      ended?.note(kv)
     }
     await file.drain()
   }
@@ -306,6 +312,7 @@ async function fillOldVersions(
         const next = revision === last.revision ? Math.max(sub, last.sub + 1) : sub
         last = { revision, sub: next, tombstone: false }
         addVersion(file, last, encodeKeyValue(kv))
+        source.ended?.note(kv)
       })
       await file.drain()
     }
@@ -318,9 +325,10 @@ async function fillOldVersions(
 const LEASE = codec('leasepb.Lease')
 const LEASES_PER_DRAIN = 4096
 
-async function fillLeases(file: SnapshotFile, { machine }: Source): Promise<void> {
+async function fillLeases(file: SnapshotFile, { machine, ended }: Source): Promise<void> {
   const unsigned = (id: bigint): bigint => BigInt.asUintN(64, id)
-  const leases = [...machine.leases.values()].sort((a, b) => (unsigned(a.id) < unsigned(b.id) ? -1 : 1))
+  const leases = [...machine.leases.values(), ...(ended?.stillInUse() ?? [])]
+  leases.sort((a, b) => (unsigned(a.id) < unsigned(b.id) ? -1 : 1))
   for (const [i, { id, ttl }] of leases.entries()) {
     addEntry(file.writer, leaseKeyOf(id), LEASE.encode({ ID: id, TTL: ttl }))
     if (i % LEASES_PER_DRAIN === 0) await file.drain()

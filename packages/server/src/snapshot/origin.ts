@@ -8,6 +8,7 @@ import { readAuth } from './authBuckets.js'
 import type { RestoreRequest } from './restore.js'
 import type { RestoreKeys } from './restoreRows.js'
 import { openBackup, type BackupMoment } from './backupOrigin.js'
+import { LOST_LEASE_SECONDS } from './endedLeases.js'
 import { CHANGES } from './etcdBuckets.js'
 import { recoveryIn } from './recoveryRecord.js'
 import { checkHash, mastersIn, openSource, SnapshotError, type Buckets } from './sourceFile.js'
@@ -39,8 +40,6 @@ export const openOrigin = (request: RestoreRequest): Promise<Origin> =>
       ? openDirectory(request)
       : openFile(request)
 
-/** Leases that had ended by the time of the last file: their clients have this long to renew them. */
-const LOST_LEASE_SECONDS = 3600
 /** Clients may have seen revisions that only the lost members had. */
 const RECOVERY_BUMP = 1_000_000_000
 
