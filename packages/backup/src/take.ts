@@ -2,7 +2,7 @@ import type { Revision } from '@kvorum/model'
 import { hashAtEnd } from './checkFile.js'
 import { whyNotExtend } from './extend.js'
 import { flawAtEnd, inventoryOf, type Inventory } from './inventory.js'
-import { encodePiece, fileNameOf, noteNameOf, type Piece, type RevisionTime } from './piece.js'
+import { encodePiece, fileNameOf, noteNameOf, numberOf, type Piece, type RevisionTime } from './piece.js'
 import { BackupError, type NewFile, type Place } from './place.js'
 import type { ReadableFile } from './readableFile.js'
 import { readUnfinished, UNFINISHED, type Unfinished } from './unfinished.js'
@@ -81,6 +81,7 @@ async function addPiece(taking: Taking): Promise<Piece> {
   const last = inventory.pieces.at(-1)
   const number = ((flawAtEnd(inventory) ?? last)?.number ?? 0) + 1
   const since = await startOf(taking, inventory)
+  await removeUnnoted(place, number)
   const left = await unfinishedIn(taking, since)
   const askedAt = now()
   const incoming = await fetchOne(taking, since, left)
@@ -146,6 +147,12 @@ function checkHistory(taking: Taking, last: Piece | undefined, { whole, fingerpr
 
 const notedAs = ({ disguise }: Taking, fingerprint: string): readonly string[] =>
   fingerprint === '' ? [] : (disguise?.seals(fingerprint) ?? [fingerprint])
+
+/** An interrupted try may have finished its file, but not the note. The next file with this number may have another name. */
+async function removeUnnoted(place: Place, number: number): Promise<void> {
+  const unfinished = await readUnfinished(place)
+  if (unfinished !== null && numberOf(unfinished.name) === number) await place.remove(unfinished.name)
+}
 
 type Left = Begun & Pick<Unfinished, 'name' | 'takenAt'>
 

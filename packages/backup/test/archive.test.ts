@@ -281,3 +281,29 @@ t.test('a backup over several directories is resumed, and its notes are repaired
   await take({ place: over('x', 'y', 'z') })
   await t.rejects(over('a', 'b', 'z').examineNotes(true), /z.000001.json belongs to another backup/)
 })
+
+t.test(
+  'a file that never got its note does not stay behind when the next one is of another kind',
+  async t => {
+    const { path, place, take } = rig(t)
+    await take()
+    const dying = new Folder(path)
+    dying.writeNote = (name, text) =>
+      name === '000002.json' ? Promise.reject(new Error('killed')) : place.writeNote(name, text)
+    await t.rejects(take({ place: dying, full: true }), /killed/)
+    t.match(await take(), { number: 2, kind: 'changes' })
+    await take({ full: true })
+    await removePieces(place, outdated(await piecesIn(place), 0, 99_000))
+    t.strictSame(readdirSync(path), ['000003-full.db', '000003.json'])
+    t.strictSame((await inventoryOf(place)).flaws, [])
+  },
+)
+
+t.test('a file that has its note stays, although it is still recorded as unfinished', async t => {
+  const { path, take } = rig(t)
+  await take()
+  const unfinished = { name: '000001-full.db', file: 'f1', since: 0, takenAt: 1 }
+  writeFileSync(join(path, 'unfinished.json'), JSON.stringify(unfinished))
+  await take()
+  t.strictSame(readdirSync(path), ['000001-full.db', '000001.json', '000002-changes.db', '000002.json'])
+})
