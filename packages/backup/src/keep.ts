@@ -3,7 +3,12 @@ import type { Place } from './place.js'
 
 /** Those that only serve moments longer ago than `keepMs`: they stand before the last full file that is as old. */
 export function outdated(pieces: readonly Piece[], keepMs: number, now: number): readonly Piece[] {
-  const base = pieces.findLastIndex(({ kind, takenAt }) => kind === 'full' && takenAt <= now - keepMs)
+  const isOld = ({ takenAt }: Piece): boolean => takenAt <= now - keepMs
+  // What follows a recent file is recent, too, even if a wrong clock has dated it earlier.
+  const recent = pieces.findIndex(piece => !isOld(piece) && piece.takenAt <= now)
+  const base = pieces
+    .slice(0, recent < 0 ? undefined : recent)
+    .findLastIndex(piece => piece.kind === 'full' && isOld(piece))
   return pieces.slice(0, Math.max(0, base))
 }
 

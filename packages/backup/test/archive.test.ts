@@ -307,3 +307,14 @@ t.test('a file that has its note stays, although it is still recorded as unfinis
   await take()
   t.strictSame(readdirSync(path), ['000001-full.db', '000001.json', '000002-changes.db', '000002.json'])
 })
+
+t.test('a full file that was dated by a wrong clock does not make recent files look old', async t => {
+  const { place, take } = rig(t)
+  for (const seconds of [100, 200, 1, 300]) await take({ now: () => seconds * 1000, full: true })
+  const pieces = await piecesIn(place)
+  const removedAt = (seconds: number, among = pieces): number[] =>
+    outdated(among, 150_000, seconds * 1000).map(({ number }) => number)
+  t.strictSame([removedAt(300), removedAt(360), removedAt(460)], [[], [1, 2], [1, 2, 3]])
+  const ahead = pieces.with(0, { ...pieces[0]!, takenAt: 9e12 })
+  t.strictSame(removedAt(460, ahead), [1, 2, 3], 'a date in the future keeps nothing')
+})
