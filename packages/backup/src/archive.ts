@@ -46,10 +46,11 @@ export interface Stretch {
   readonly last: Revision
 }
 
-/** The revisions that the files cover. There is more than one stretch if history was compacted before it was backed up. */
+/** The revisions that can be restored. There are gaps where a file is missing, or history was compacted before it was backed up. */
 export function stretchesOf(pieces: readonly Piece[]): readonly Stretch[] {
   const stretches: Stretch[] = []
-  for (const { since, revision } of pieces) {
+  for (const [at, { since, revision }] of pieces.entries()) {
+    if (typeof chainEndingAt(pieces, at) === 'string') continue
     const joined = since <= (stretches.at(-1)?.last ?? -1) + 1 ? stretches.pop() : undefined
     stretches.push({ first: joined?.first ?? Math.max(1, since), last: revision })
   }

@@ -318,3 +318,19 @@ t.test('a full file that was dated by a wrong clock does not make recent files l
   const ahead = pieces.with(0, { ...pieces[0]!, takenAt: 9e12 })
   t.strictSame(removedAt(460, ahead), [1, 2, 3], 'a date in the future keeps nothing')
 })
+
+t.test('changes after a missing file are not counted among the revisions that can be restored', async t => {
+  const { place, cluster, take } = rig(t)
+  for (const revision of [10, 20, 30, 35]) {
+    cluster.revision = revision
+    await take()
+  }
+  Object.assign(cluster, { revision: 40, compacted: 25 })
+  await take({ full: true })
+  const pieces = (await piecesIn(place)).filter(({ number }) => number !== 2)
+  t.throws(() => chainTo(pieces, 22), /Number 2 of the backup is missing/)
+  t.strictSame(stretchesOf(pieces), [
+    { first: 1, last: 10 },
+    { first: 25, last: 40 },
+  ])
+})
