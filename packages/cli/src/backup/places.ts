@@ -49,6 +49,12 @@ async function hasShares(paths: readonly string[]): Promise<boolean> {
   return names.flat().some(name => name.endsWith(SHARE))
 }
 
+/** A member whose --backup-dirs were reduced to one writes whole files after its old shares. */
+async function endsWithShare(path: string): Promise<boolean> {
+  const names = await new Folder(path).names().catch(() => [])
+  return names.findLast(name => name.endsWith(SHARE) || isFileName(name))?.endsWith(SHARE) === true
+}
+
 function codeOf(folders: number, { data, parity }: Asked): Code | null {
   if (data === null && parity === null) return null
   const code = { data: data ?? folders - parity!, parity: parity ?? folders - data! }
@@ -59,6 +65,6 @@ function codeOf(folders: number, { data, parity }: Asked): Code | null {
 
 /** Where a backup is read: some of its directories, or the one that it has. */
 export async function placeToRead(io: Io, paths: readonly string[]): Promise<Folder | Spread> {
-  if (paths.length === 1 && !(await hasShares(paths))) return new Folder(paths[0]!)
+  if (paths.length === 1 && !(await endsWithShare(paths[0]!))) return new Folder(paths[0]!)
   return new Spread(paths, null, problem => io.say(`Warning: ${problem}`))
 }
