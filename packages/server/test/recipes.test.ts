@@ -166,6 +166,20 @@ t.test('election: campaign, proclaim, leader, resign', t =>
   }),
 )
 
+t.test('election: a candidate whose key has gone while it waited is not elected', t =>
+  withServer(t, async (caller, { node }) => {
+    const first = await caller.call(CAMPAIGN, { name, lease: await grant(caller, 1n) })
+    const second = caller.begin(CAMPAIGN, { name, lease: await grant(caller, 2n) })
+    await waiting(node, 1)
+    await caller.call('etcdserverpb.KV/DeleteRange', { key: bytes('name/2') })
+    const third = caller.begin(CAMPAIGN, { name, lease: await grant(caller, 3n) })
+    await waiting(node, 2)
+    await caller.call(RESIGN, { leader: first.leader })
+    t.match((await third.answer).leader, { key: bytes('name/3') })
+    await fails(t, second.answer, 2, 'election: not leader')
+  }),
+)
+
 t.test('election: observe tells every leader and every value', t =>
   withServer(t, async (caller, { node }) => {
     const stream = caller.open(OBSERVE)

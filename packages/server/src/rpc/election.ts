@@ -8,9 +8,9 @@ import {
   leaseFor,
   leave,
   queueRange,
+  reachFront,
   takePlace,
   unhurried,
-  waitTurn,
   type Header,
   type Place,
 } from './queue.js'
@@ -41,7 +41,7 @@ async function beElected(edge: Edge, place: Place, value: Uint8Array, call: Call
       return changed
     }
   }
-  return waitTurn(edge, place, call)
+  return reachFront(edge, place, call, 'electionNotLeader')
 }
 
 type Leadership = Pick<pb.LeaderKey, 'key' | 'rev' | 'lease'>

@@ -109,8 +109,24 @@ export async function leave(edge: Edge, place: Place, call: Caller): Promise<voi
     )
 }
 
+/** Who has waited looks whether his own key still is there: its lease may have ended meanwhile. Then he is told `lost`. */
+export async function reachFront(
+  edge: Edge,
+  place: Place,
+  call: Caller,
+  lost: 'sessionExpired' | 'electionNotLeader',
+): Promise<Result<Header>> {
+  const waited = await waitTurn(edge, place, call)
+  if (!waited.ok) return waited
+  if (!waited.value) return ok(place.header)
+  const own = await ask(edge, RANGE, { key: place.key }, call)
+  if (!own.ok) return own
+  const { kvs = [], header } = own.value
+  return kvs[0]?.create_revision === place.created ? ok(header) : refuse(lost)
+}
+
 /** Waits until nobody is in front. The answer says whether there was anything to wait for. */
-export async function waitTurn(edge: Edge, place: Place, call: Caller): Promise<Result<boolean>> {
+async function waitTurn(edge: Edge, place: Place, call: Caller): Promise<Result<boolean>> {
   for (let waited = false; ; waited = true) {
     if (call.signal.aborted) return refuse('canceled')
     const before = await ask(
