@@ -1,4 +1,4 @@
-import type { Authority, AuthState, KvNode, Result } from '@kvorum/model'
+import type { Authority, AuthState, AuthUser, KvNode, Result } from '@kvorum/model'
 import { ok, refuse } from '@kvorum/model'
 import { decide, rightsOf, type Requirement, type Rights } from '@kvorum/placement'
 import type { CallMeta } from '../rpc/handler.js'
@@ -8,7 +8,10 @@ import type { Tokens } from './tokens.js'
 import { UserShares } from './userShares.js'
 
 /** Who calls, as the transport tells it. */
-export type Caller = Pick<CallMeta, 'token' | 'certificateName'>
+export interface Caller extends Pick<CallMeta, 'token' | 'certificateName'> {
+  /** Whom the token named when the call began. A call may outlast its token, but not its user's password. */
+  readonly admitted?: AuthUser
+}
 
 /** What a decision was made by. Authority is absent while authentication is off. */
 export interface Decision {
@@ -108,8 +111,12 @@ export class AuthService {
 
   /** '' where the caller names nobody. A token goes before a certificate. */
   async nameOf(node: KvNode, caller: Caller, state: AuthState): Promise<Result<string>> {
-    if (caller.token !== '') return this.tokens.read(node, caller.token, state)
-    return ok(caller.certificateName ?? '')
+    const { token, certificateName, admitted } = caller
+    if (token === '') return ok(certificateName ?? '')
+    const name = await this.tokens.read(node, token, state)
+    if (name.ok || admitted === undefined) return name
+    const isSame = state.users.get(admitted.name)?.credentialRevision === admitted.credentialRevision
+    return isSame ? ok(admitted.name) : name
   }
 
   rights(state: AuthState, name: string): Rights | null {

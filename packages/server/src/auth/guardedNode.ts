@@ -23,14 +23,17 @@ const ATTEMPTS = 5
 export function guardedNode(
   node: KvNode,
   auth: AuthService,
-  caller: Caller,
+  sender: Caller,
   requirement: () => Requirement,
 ): KvNode {
+  let caller = sender
   const request = async (asked: ClientRequest, options?: RequestOptions): Promise<ClientResult> => {
     for (let attempt = 1; ; attempt++) {
       const decision = await auth.decide(node, caller, requirement())
       if (!decision.ok) return decision
-      const { authority } = decision.value
+      const { authority, rights } = decision.value
+      if (caller.admitted === undefined && rights !== null)
+        caller = { token: sender.token, certificateName: sender.certificateName, admitted: rights.user }
       const result = await node.request(authority === undefined ? asked : { ...asked, authority }, options)
       if (result.ok) return mayBeTold(asked, result, decision.value)
       // One that may have had its effect is not sent again.

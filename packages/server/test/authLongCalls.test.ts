@@ -1,0 +1,74 @@
+import { Metadata } from '@grpc/grpc-js'
+import t from 'tap'
+import { bytes, fails, withServer, type Caller } from './caller.js'
+import type { FakeNode } from './fakeNode.js'
+import { until, type Running } from './harness.js'
+import { after, PASSWORD, withUsers } from './users.js'
+
+const LOCK = 'v3lockpb.Lock/Lock'
+const UNLOCK = 'v3lockpb.Lock/Unlock'
+const CAMPAIGN = 'v3electionpb.Election/Campaign'
+const name = bytes('w/name')
+
+async function login(caller: Caller, user: string): Promise<Metadata> {
+  const { token } = await caller.call('etcdserverpb.Auth/Authenticate', { name: user, password: PASSWORD })
+  const metadata = new Metadata()
+  metadata.set('token', token)
+  return metadata
+}
+
+const waiting = (node: FakeNode): Promise<void> =>
+  until(() => [...node.streams].some(stream => stream.watches.size > 0), 'a call that waits')
+
+function expireTokens({ meta }: FakeNode, user: string): void {
+  const tokens = [...meta.auth.tokens].map(
+    ([hash, token]) => [hash, token.user === user ? { ...token, expires: 1 } : token] as const,
+  )
+  meta.auth = { ...meta.auth, tokens: new Map(tokens) }
+}
+
+/** `root` holds the lock, and `writer` waits for it with the key w/name/2. */
+async function contended(caller: Caller, server: Running) {
+  await withUsers(server)
+  const [root, writer] = [await login(caller, 'root'), await login(caller, 'writer')]
+  const { key } = await caller.call(LOCK, { name, lease: 1n }, root)
+  const second = caller.begin(LOCK, { name, lease: 2n }, writer)
+  await waiting(server.node)
+  return { writer, second, unlock: () => caller.call(UNLOCK, { key }, root) }
+}
+
+t.test('a lock is given to who has waited for longer than a token lives', t =>
+  withServer(t, async (caller, server) => {
+    const { writer, second, unlock } = await contended(caller, server)
+    expireTokens(server.node, 'writer')
+    await unlock()
+    t.same((await second.answer).key, bytes('w/name/2'))
+    await fails(t, caller.call(LOCK, { name, lease: 2n }, writer), 16, 'etcdserver: invalid auth token')
+  }),
+)
+
+t.test('an election is observed for longer than a token lives', t =>
+  withServer(t, async (caller, server) => {
+    await withUsers(server)
+    const stream = caller.open('v3electionpb.Election/Observe', await login(caller, 'writer'))
+    stream.send({ name })
+    stream.call.end()
+    await waiting(server.node)
+    expireTokens(server.node, 'writer')
+    const root = await login(caller, 'root')
+    const { leader } = await caller.call(CAMPAIGN, { name, lease: 1n }, root)
+    await caller.call('v3electionpb.Election/Proclaim', { leader, value: bytes('b') }, root)
+    await until(() => stream.got.length === 2 || stream.ended() !== null, 'both values')
+    t.equal(stream.ended(), null)
+    stream.call.cancel()
+  }),
+)
+
+t.test('a new password ends the wait for a lock', t =>
+  withServer(t, async (caller, server) => {
+    const { second } = await contended(caller, server)
+    const { meta } = server.node
+    meta.auth = after(meta.auth, { kind: 'userChangePassword', name: 'writer', password: bytes('new') })
+    await fails(t, second.answer, 16, 'etcdserver: invalid auth token')
+  }),
+)
