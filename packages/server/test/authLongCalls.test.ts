@@ -72,3 +72,13 @@ t.test('a new password ends the wait for a lock', t =>
     await fails(t, second.answer, 16, 'etcdserver: invalid auth token')
   }),
 )
+
+t.test('who loses the permission while waiting for a lock leaves the queue', t =>
+  withServer(t, async (caller, server) => {
+    const { second } = await contended(caller, server)
+    const { meta } = server.node
+    meta.auth = after(meta.auth, { kind: 'userRevokeRole', name: 'writer', role: 'w' })
+    await fails(t, second.answer, 7, 'etcdserver: permission denied')
+    t.notOk(server.node.has('w/name/2'), 'its key would block all who come later')
+  }),
+)

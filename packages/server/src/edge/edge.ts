@@ -80,6 +80,8 @@ export function edgeLimits(config: ServerConfig): EdgeLimits {
 /** What every handler works with: one per server, whatever the transport. */
 export interface Edge {
   readonly node: KvNode
+  /** The same, without the checks of a caller's permissions that `node` may have in front. */
+  readonly unguarded: KvNode
   readonly limits: EdgeLimits
   readonly logger: Logger
   readonly metrics: ServerMetrics
@@ -186,6 +188,7 @@ export function createEdge(
   const snapshots = new Snapshots(node, dataDir, logger)
   return {
     node,
+    unguarded: node,
     limits,
     logger,
     leader,

@@ -2,6 +2,7 @@ import { LIMITS, NO_LEASE, ok, pointRange, refuse } from '@kvorum/model'
 import type { KvError, Result, Revision } from '@kvorum/model'
 import { pb } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
+import { trusted } from '../services/trusted.js'
 import { ask } from './ask.js'
 import type { Call, ResponseOf } from './handler.js'
 import { watchKeys } from './keyWatch.js'
@@ -93,13 +94,14 @@ export async function takePlace(
   })
 }
 
-/** Leaves the queue, whatever has become of the client. Best effort: what stays goes with its lease. */
+/** Leaves the queue, whatever has become of the client or its permissions. Best effort: what stays goes with its lease. */
 export async function leave(edge: Edge, place: Place, call: Caller): Promise<void> {
   const patient = unhurried(call)
-  if (place.ownLease) await ask(edge, 'etcdserverpb.Lease/LeaseRevoke', { ID: place.lease }, patient)
+  const own = trusted({ ...edge, node: edge.unguarded })
+  if (place.ownLease) await ask(own, 'etcdserverpb.Lease/LeaseRevoke', { ID: place.lease }, patient)
   else
     await ask(
-      edge,
+      own,
       TXN,
       {
         compare: [isStill(place.key, place.created)],
