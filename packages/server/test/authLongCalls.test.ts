@@ -82,3 +82,20 @@ t.test('who loses the permission while waiting for a lock leaves the queue', t =
     t.notOk(server.node.has('w/name/2'), 'its key would block all who come later')
   }),
 )
+
+t.test('calls that wait for a lock do not keep their user from unlocking it', t =>
+  withServer(
+    t,
+    async (caller, server) => {
+      await withUsers(server)
+      const writer = await login(caller, 'writer')
+      const { key } = await caller.call(LOCK, { name, lease: 1n }, writer)
+      const second = caller.begin(LOCK, { name, lease: 2n }, writer)
+      await waiting(server.node)
+      await fails(t, caller.call(LOCK, { name, lease: 3n }, writer), 8, 'etcdserver: too many requests')
+      await caller.call(UNLOCK, { key }, writer)
+      t.same((await second.answer).key, bytes('w/name/2'))
+    },
+    ['--max-requests-per-user=1'],
+  ),
+)

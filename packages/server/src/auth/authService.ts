@@ -40,6 +40,8 @@ export class AuthService {
   readonly requests: UserShares
   readonly grants: UserShares
   readonly watchers: UserShares
+  /** Calls that may wait for a lock or an election. Apart from `requests`, or they could keep out the Unlock they wait for. */
+  readonly waits: UserShares
   readonly #barrierMs: number
   /** Of the fence in force; what roles add up to is worked out once for each user. */
   #rights: { readonly fence: number; readonly byName: Map<string, Rights | null> } = {
@@ -56,6 +58,7 @@ export class AuthService {
     this.logins = new LoginBackoff(now)
     this.#barrierMs = limits.requestTimeoutMs
     this.requests = new UserShares(limits.requestsPerUserMax)
+    this.waits = new UserShares(limits.requestsPerUserMax)
     this.grants = new UserShares(limits.grantsPerUserMax)
     this.watchers = new UserShares(limits.watchersPerUserMax)
   }

@@ -31,9 +31,10 @@ export async function handleGuarded(
   const user = decision.value.rights?.user.name
   if (user === undefined) return rpc.handle({ ...edge, node }, message, call)
   if (edge.rates?.take(user, requirement) === false) return refuse('tooManyRequests')
-  const { requests, grants } = edge.auth
+  const { requests, waits, grants } = edge.auth
   const handle = (): Promise<Result<unknown>> =>
     rpc.handle(withQuotas({ ...edge, node }, user), message, call)
+  if (rpc.waits === true) return within(waits, user, handle)
   return within(requests, user, () => (rpc.name === LEASE_GRANT ? within(grants, user, handle) : handle()))
 }
 
