@@ -1,5 +1,7 @@
 import t from 'tap'
 import { Passwords } from '#src/auth/passwords.js'
+import { fails, withServer } from './caller.js'
+import { withUsers } from './users.js'
 
 /** Made by an etcd from the password "pw", as a snapshot brings it. */
 const HASH = Buffer.from('$2a$10$uBV6jt.Ny8wK9cujN2oCQ.atkSP.tePL0dnt.PgwWwU4WSXyz7lnu')
@@ -20,3 +22,21 @@ t.test('what only looks like one opens nothing, and one that costs too much is n
     t.same(await passwords.verify('pw', Buffer.from(text)), { ok: true, value: false })
   }
 })
+
+t.test('a password that is changed by its hash alone is that one, not the empty one', t =>
+  withServer(t, async (caller, server) => {
+    await withUsers(server)
+    const { meta } = server.node
+    const change = async (hashedPassword: string): Promise<void> => {
+      meta.auth = { ...meta.auth, enabled: false }
+      await caller.call('etcdserverpb.Auth/UserChangePassword', { name: 'reader', hashedPassword })
+      meta.auth = { ...meta.auth, enabled: true }
+    }
+    const login = (password: string) =>
+      caller.call('etcdserverpb.Auth/Authenticate', { name: 'reader', password })
+    await fails(t, change('aGFzaA=='), 3, 'etcdserver: invalid auth management')
+    await change(HASH.toString('base64'))
+    await fails(t, login(''), 3, /authentication failed/)
+    await t.resolves(login('pw'))
+  }),
+)

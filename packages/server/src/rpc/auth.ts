@@ -1,6 +1,7 @@
 import { EMPTY, ok, refuse, type AuthState, type PermissionType, type Result } from '@kvorum/model'
 import { encodeMetaCommand, ROOT, type AuthCommand } from '@kvorum/placement'
 import { pb, type Init, type RpcName } from '@kvorum/protocol'
+import { bcryptText } from '../auth/bcryptHash.js'
 import { responseHeader, type Edge } from '../edge/edge.js'
 import { requestOptions } from '../edge/requestOptions.js'
 import type { Call, RequestOf, Unary } from './handler.js'
@@ -107,12 +108,20 @@ export const userAdd: Unary<'etcdserverpb.Auth/UserAdd'> = async (
   return hashed.ok ? change(edge, { kind: 'userAdd', name, password: hashed.value }, call) : hashed
 }
 
+/** A bcrypt hash in base64, as etcd takes it. */
+function givenHash(text: string): Result<Uint8Array> {
+  const hash = Buffer.from(text, 'base64')
+  return bcryptText(hash) === null ? refuse('authManagementInvalid') : ok(hash)
+}
+
+/** Here a hash that comes instead of a password counts, as in etcd. */
 export const userChangePassword: Unary<'etcdserverpb.Auth/UserChangePassword'> = async (
   edge,
-  { name, password },
+  { name, password, hashedPassword },
   call,
 ) => {
-  const hashed = await edge.auth.passwords.hash(password)
+  const isHashed = password === '' && hashedPassword !== ''
+  const hashed = isHashed ? givenHash(hashedPassword) : await edge.auth.passwords.hash(password)
   return hashed.ok ? change(edge, { kind: 'userChangePassword', name, password: hashed.value }, call) : hashed
 }
 
