@@ -99,3 +99,31 @@ t.test('calls that wait for a lock do not keep their user from unlocking it', t 
     ['--max-requests-per-user=1'],
   ),
 )
+
+t.test('a token that is used while another is being renewed is renewed, too', t =>
+  withServer(t, async (caller, server) => {
+    await withUsers(server)
+    const [root, writer] = [await login(caller, 'root'), await login(caller, 'writer')]
+    const { node } = server
+    const soon = Date.now() + 200_000
+    const all = [...node.meta.auth.tokens].map(
+      ([hash, token]) => [hash, { ...token, expires: soon }] as const,
+    )
+    node.meta.auth = { ...node.meta.auth, tokens: new Map(all) }
+    const asked = (kind: string): number => node.seen.filter(({ request }) => request.kind === kind).length
+    node.seen.length = 0
+    let release = (): void => {}
+    node.held = new Promise(resolve => (release = resolve))
+    const first = caller.call('etcdserverpb.KV/Range', { key: name }, root)
+    await until(() => asked('meta') === 1, 'the first renewal')
+    const second = caller.call('etcdserverpb.KV/Range', { key: name }, writer)
+    await until(() => asked('read') === 2, 'the use of the second token')
+    release()
+    await Promise.all([first, second])
+    await until(
+      () => [...node.meta.auth.tokens.values()].every(({ expires }) => expires > soon),
+      'both renewed',
+    )
+    t.equal(asked('meta'), 2, 'each once')
+  }),
+)

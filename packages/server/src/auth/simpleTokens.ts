@@ -68,12 +68,16 @@ export class SimpleTokens implements Tokens {
     if (this.#renewing) return
     this.#renewing = true
     // What else is used in this moment goes with it. If it fails, the next use tries again.
-    setImmediate(() => {
+    setImmediate(() => void this.#renewUsed(node))
+  }
+
+  /** Goes on with those that were used meanwhile: there may be no later use to do it. */
+  async #renewUsed(node: KvNode): Promise<void> {
+    while (this.#used.size > 0) {
       const hashes = [...this.#used]
-      this.#used.clear()
-      void node
-        .request(metaRequest({ kind: 'tokenRenew', hashes, ...this.#times() }))
-        .then(() => (this.#renewing = false))
-    })
+      await node.request(metaRequest({ kind: 'tokenRenew', hashes, ...this.#times() }))
+      for (const hash of hashes) this.#used.delete(hash)
+    }
+    this.#renewing = false
   }
 }
