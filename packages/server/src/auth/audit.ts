@@ -4,7 +4,7 @@ import type { RpcName } from '@kvorum/protocol'
 import type { Logger } from '../logging.js'
 import { requirementFor } from './requirements.js'
 
-/** RPCs that change something, or try to; and the one that hands out everything, hashes of passwords too. */
+/** RPCs that change something, or try to; and those that hand out everything, hashes of passwords too. */
 const AUDITED: ReadonlySet<RpcName> = new Set<RpcName>([
   'etcdserverpb.KV/Put',
   'etcdserverpb.KV/DeleteRange',
@@ -44,6 +44,7 @@ const AUDITED: ReadonlySet<RpcName> = new Set<RpcName>([
   'kvorum.v1.Shard/Transfer',
   'kvorum.v1.Shard/Drain',
   'etcdserverpb.Maintenance/Snapshot',
+  'kvorum.v1.Past/Fetch',
 ])
 
 export const isAudited = (name: RpcName): boolean => AUDITED.has(name)
