@@ -15,8 +15,9 @@ export async function audited(
 ): Promise<Result<unknown>> {
   const { audit } = edge
   if (audit === null || !isAudited(rpc.name)) return handle()
-  const user = await userOf(edge, call.meta)
+  const before = await userOf(edge, call.meta)
   const result = await handle()
+  const user = await userAfter(edge, call.meta, before)
   const header = result.ok ? (result.value as { header?: { revision?: number } | null }).header : null
   audit.write({
     time: new Date().toISOString(),
@@ -36,12 +37,17 @@ export function auditedStream(edge: Edge, rpc: AnyStream, meta: CallMeta): (code
   if (audit === null || !isAudited(rpc.name)) return () => undefined
   const name = userOf(edge, meta)
   return code => {
-    void name.then(user => {
+    void name.then(async before => {
+      const user = await userAfter(edge, meta, before)
       const time = new Date().toISOString()
       audit.write({ time, user, remote: meta.remote, rpc: rpc.name, keys: [], about: {}, code, revision: 0 })
     })
   }
 }
+
+/** A token from another member may have become known here only while the call was decided. */
+const userAfter = async (edge: Edge, meta: CallMeta, before: string): Promise<string> =>
+  before === '' && meta.token !== '' ? userOf(edge, meta) : before
 
 /** '' where nobody is named, or nobody that is known. */
 async function userOf({ auth, node }: Edge, meta: CallMeta): Promise<string> {
