@@ -40,7 +40,7 @@ export class AuthService {
   readonly requests: UserShares
   readonly grants: UserShares
   readonly watchers: UserShares
-  /** Calls that may wait for a lock or an election. Apart from `requests`, or they could keep out the Unlock they wait for. */
+  /** Calls of Lock and Campaign. Among `requests` they could keep out the Unlock that they wait for. */
   readonly waits: UserShares
   readonly #barrierMs: number
   /** Of the fence in force; what roles add up to is worked out once for each user. */

@@ -94,7 +94,7 @@ export async function takePlace(
   })
 }
 
-/** Leaves the queue, whatever has become of the client or its permissions. Best effort: what stays goes with its lease. */
+/** Leaves the queue, whatever has become of the client or its rights. Best effort: what stays goes with its lease. */
 export async function leave(edge: Edge, place: Place, call: Caller): Promise<void> {
   const patient = unhurried(call)
   const own = trusted({ ...edge, node: edge.unguarded })
@@ -111,7 +111,7 @@ export async function leave(edge: Edge, place: Place, call: Caller): Promise<voi
     )
 }
 
-/** Who has waited looks whether his own key still is there: its lease may have ended meanwhile. Then he is told `lost`. */
+/** Waits for its turn, and is refused with `lost` if its own key has gone meanwhile, as when its lease has ended. */
 export async function reachFront(
   edge: Edge,
   place: Place,
