@@ -160,3 +160,11 @@ t.test('base64 of any size is read', t => {
     t.throws(() => bytes.read({ base64 }, 'value'), /base64/, base64)
   t.end()
 })
+
+t.test('a transaction with If-Match or If-None-Match is refused, not run without its condition', async t => {
+  await using server = await running()
+  const wish = { do: [{ op: 'put', key: 'a', value: '1' }] }
+  for (const headers of [{ 'if-match': '"7"' }, { 'if-none-match': '*' }])
+    t.match(await ask(server, 'POST', '', wish, headers), { status: 400, body: { detail: /in "if"/ } })
+  t.notOk(server.node.has('a'))
+})

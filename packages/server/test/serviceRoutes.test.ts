@@ -211,3 +211,25 @@ t.test('an empty name is not a service without instances', async t => {
     body: { code: 'malformed', detail: /GET \/services / },
   })
 })
+
+t.test('If-Match: * and If-None-Match: * decide whether an instance is written', async t => {
+  await using server = await withHistory()
+  const [present, absent] = [{ 'if-match': '*' }, { 'if-none-match': '*' }]
+  const unmet = { status: 412, body: { code: 'preconditionFailed' } }
+  const other = { address: '10.0.0.8:1' }
+  t.match(await send(server, 'PUT', '/a/1?ttl=600', { address }, present), unmet)
+  const leases = await fetch(`${server.url}/v3/lease/leases`, { method: 'POST' })
+  t.notMatch(await leases.text(), /"ID"/, 'its lease is revoked')
+  t.match(await send(server, 'DELETE', '/a/1', undefined, present), unmet)
+  t.equal((await send(server, 'PUT', '/a/1', { address }, absent)).status, 201)
+  t.match(await send(server, 'PUT', '/a/1', other, absent), unmet)
+  t.match(await send(server, 'DELETE', '/a/1', undefined, absent), unmet)
+  t.match((await send(server, 'GET', '/a')).body, { instances: [{ address }] })
+  t.equal((await send(server, 'PUT', '/a/1?ttl=600', other, present)).status, 204)
+  const refused = { status: 400, body: { detail: /If-Match/ } }
+  t.match(await send(server, 'PUT', '/a/1', { address }, { 'if-match': '"2"' }), refused)
+  t.match(await send(server, 'DELETE', '/a/1', undefined, { 'if-none-match': '"2"' }), refused)
+  t.match(await send(server, 'POST', '/a/1', undefined, absent), refused)
+  t.match((await send(server, 'GET', '/a')).body, { instances: [other] })
+  t.equal((await send(server, 'DELETE', '/a/1', undefined, present)).status, 204)
+})

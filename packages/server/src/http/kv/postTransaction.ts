@@ -2,6 +2,7 @@ import { LIMITS, MalformedError, prefixRange, refuse, type LeaseId, type OpReply
 import { pb, type Init } from '@kvorum/protocol'
 import { jsonAnswer, type Answer } from './answer.js'
 import { transact } from './change.js'
+import { conditionOf } from './conditions.js'
 import { ENTRY, entryOf } from './entries.js'
 import { jsonIn, mayBeMeant } from './jsonBody.js'
 import { operation, type Exchange } from './operation.js'
@@ -69,6 +70,10 @@ const valueBytes = (replies: readonly OpReply[]): number =>
 async function postTransaction(exchange: Exchange): Promise<Answer> {
   const { calls, request, body } = exchange
   if (!mayBeMeant(request)) return problem('unsupportedMediaType', { detail: PAGES_SAY_JSON })
+  if (conditionOf(request.headers).kind !== 'none')
+    throw new MalformedError(
+      'If-Match and If-None-Match apply to one key: put the conditions of a transaction in "if"',
+    )
   const wish = TRANSACTION.read(jsonIn(body), '')
   // May throw, so it comes before a lease is granted.
   const compare = wish.if.map(compareMessage)

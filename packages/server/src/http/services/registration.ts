@@ -5,7 +5,6 @@ import {
   instanceProblem,
   LIMITS,
   MalformedError,
-  ok,
   refuse,
   SERVICE_NAME,
   SERVICE_WORD,
@@ -20,8 +19,8 @@ import { askNode } from '../../rpc/forward.js'
 import { REGISTRY, type AnyUnary } from '../../rpc/registry.js'
 import { emptyAnswer, revisionHeader, type Answer } from '../kv/answer.js'
 import type { Calls } from '../kv/calls.js'
-import { changeKey, type Changed } from '../kv/change.js'
-import type { Condition } from '../kv/conditions.js'
+import { changeKey, type Changed, type Unchanged } from '../kv/change.js'
+import { conditionOf, holds, type Condition } from '../kv/conditions.js'
 import { jsonIn, mayBeMeant } from '../kv/jsonBody.js'
 import { operation, type Exchange } from '../kv/operation.js'
 import { problem, problemOf } from '../kv/problem.js'
@@ -63,6 +62,20 @@ function instanceIn(body: Buffer): ServiceInstance {
   return instance
 }
 
+/** Only `*`: the answers about services carry no ETags that a client could send back. */
+function conditionIn({ request }: Exchange): Condition {
+  const condition = conditionOf(request.headers)
+  if (condition.kind === 'oneOf' || condition.kind === 'noneOf')
+    throw new MalformedError('an instance has no ETag, so If-Match and If-None-Match can only be *')
+  return condition
+}
+
+const unmet = ({ path: { service, id } }: Exchange, found: Found): Answer =>
+  problem('preconditionFailed', {
+    detail: `The service ${service} ${found.kv === null ? 'has no' : 'already has a'} registered instance ${id}.`,
+    headers: revisionHeader(found),
+  })
+
 const QUERY = {
   ttl: described(
     TTL,
@@ -74,9 +87,11 @@ async function putInstance(exchange: Exchange, { ttl }: ValuesOf<typeof QUERY>):
   const { calls } = exchange
   const key = keyOf(exchange)
   const instance = instanceIn(exchange.body)
-  const put = (lease: LeaseId) => write(calls, key, instance, lease)
-  const done = await withTtl(calls, ttl, put, () => true)
+  const wanted = conditionIn(exchange)
+  const put = (lease: LeaseId) => write(calls, key, instance, lease, wanted)
+  const done = await withTtl(calls, ttl, put, ({ kind }) => kind === 'changed')
   if (!done.ok) return problemOf(done.error)
+  if (done.value.kind === 'unmet') return unmet(exchange, done.value.found)
   return emptyAnswer(done.value.existed === false ? 201 : 204, revisionHeader(done.value))
 }
 
@@ -89,7 +104,8 @@ async function write(
   key: Uint8Array,
   instance: ServiceInstance,
   lease: LeaseId,
-): Promise<Result<Changed>> {
+  wanted: Condition,
+): Promise<Result<Changed | Unchanged>> {
   const meta = await calls.meta()
   if (!meta.ok) return meta
   // A session would answer every further attempt with the result of the first.
@@ -100,10 +116,11 @@ async function write(
     if (!found.ok && found.error.code !== 'permissionDenied') return found
     const kv = found.ok ? found.value.kv : null
     const value = encodeInstance(withHealthOf(instance, kv === null ? null : decodeInstance(kv.value)))
-    const condition: Condition = !found.ok || attempt === attempts ? { kind: 'none' } : stillSo(found.value)
+    const isLast = !found.ok || attempt === attempts || !holds(wanted, kv?.mod ?? null)
+    const condition = isLast ? wanted : stillSo(found.value)
     const done = await changeKey(calls, key, condition, { request_put: { key, value, lease } })
     if (!done.ok) return done
-    if (done.value.kind === 'changed') return ok(done.value)
+    if (done.value.kind === 'changed' || (isLast && wanted.kind !== 'none')) return done
   }
   // The last attempt has no condition, so this is what the session kept of another write.
   return refuse('malformed', { detail: 'the sequence number in Kvorum-Session was used for another write' })
@@ -118,7 +135,10 @@ export const PUT_INSTANCE = operation({
   name: 'registerInstance',
   summary: 'Register an instance of a service, or update it',
   query: QUERY,
-  headers: {},
+  headers: {
+    'If-Match': '`*`: writes only if the instance is registered.',
+    'If-None-Match': '`*`: writes only if the instance is not registered.',
+  },
   body: {
     description: 'The instance.',
     content: { 'application/json': INSTANCE.schema },
@@ -139,9 +159,9 @@ const missing = ({ path: { service, id } }: Exchange, revision: number): Answer 
 
 async function deleteInstance(exchange: Exchange): Promise<Answer> {
   const key = keyOf(exchange)
-  const done = await changeKey(exchange.calls, key, { kind: 'none' }, { request_delete_range: { key } })
+  const done = await changeKey(exchange.calls, key, conditionIn(exchange), { request_delete_range: { key } })
   if (!done.ok) return problemOf(done.error)
-  if (done.value.kind === 'unmet') return problemOf(refuse('internal').error)
+  if (done.value.kind === 'unmet') return unmet(exchange, done.value.found)
   const { reply, revision } = done.value
   const isDeleted = reply.kind === 'delete' && reply.deleted > 0
   return isDeleted ? emptyAnswer(204, revisionHeader({ revision })) : missing(exchange, revision)
@@ -153,7 +173,7 @@ export const DELETE_INSTANCE = operation({
   name: 'deregisterInstance',
   summary: 'Remove an instance of a service',
   query: {},
-  headers: {},
+  headers: { 'If-Match': '`*`: status 412 instead of 404 if the instance is not registered.' },
   answers: { 204: { description: 'The instance was removed.' } },
   handle: deleteInstance,
 })
@@ -174,6 +194,8 @@ async function renewInstance(exchange: Exchange): Promise<Answer> {
     return problem('unsupportedMediaType', {
       detail: 'Web pages have to send a heartbeat as application/json.',
     })
+  if (conditionOf(request.headers).kind !== 'none')
+    throw new MalformedError('If-Match and If-None-Match cannot be used with a heartbeat')
   const found = await readKey(calls, keyOf(exchange))
   if (!found.ok) return problemOf(found.error)
   const { kv, revision } = found.value
