@@ -233,3 +233,18 @@ t.test('If-Match: * and If-None-Match: * decide whether an instance is written',
   t.match((await send(server, 'GET', '/a')).body, { instances: [other] })
   t.equal((await send(server, 'DELETE', '/a/1', undefined, present)).status, 204)
 })
+
+t.test('paths that no route takes are refused with a problem, too', async t => {
+  await using server = await running()
+  for (const [path, status, detail] of [
+    ['/a/1/more', 404, /\/services\/<name>\/<id>/],
+    ['/a/1/', 404, /\/services\/<name>\/<id>/],
+    ['/a%zz', 400, /percent-encoded/],
+    [`/a/${'x'.repeat(101)}`, 400, /too long/],
+  ] as const) {
+    const response = await fetch(`${server.url}/services${path}`)
+    t.equal(response.status, status, path)
+    t.match(response.headers.get('content-type'), /^application\/problem\+json/)
+    t.match(await response.text(), detail)
+  }
+})

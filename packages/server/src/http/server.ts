@@ -15,7 +15,7 @@ import { addHostCheck } from './host.js'
 import { overHttp2 } from './http2.js'
 import { allowKeyHeaders } from './kv/cors.js'
 import { isAboutKeys, routedPath } from './kv/key.js'
-import { addKeys, OPERATIONS } from './kv/routes.js'
+import { addKeys, OPERATIONS, refuseKeys, refuseServicePath } from './kv/routes.js'
 import { addOpenApi } from './openApi/routes.js'
 import { isFromElsewhere } from './origin.js'
 import { addWebSockets, type WebSockets } from './websocket.js'
@@ -86,11 +86,19 @@ function createApp(): FastifyInstance {
     requestTimeout: 0,
     keepAliveTimeout: IDLE_MS,
     http: { headersTimeout: HEADERS_MS, connectionsCheckingInterval: 1000 },
-    frameworkErrors: (_error, _request, reply) => void answer(reply, wireError('invalidArgument', 'bad URL')),
+    frameworkErrors: (_error, request, reply) => void refuseUrl(request, reply),
   })
   takeAnyBody(app)
   return app
 }
+
+const BAD_PATH = 'a part of the path is too long, or is not correctly percent-encoded'
+
+/** The router could not read the path. */
+const refuseUrl = ({ url }: FastifyRequest, reply: FastifyReply): FastifyReply =>
+  isAboutKeys(url)
+    ? refuseKeys(reply, refuse('malformed', { detail: BAD_PATH }).error)
+    : answer(reply, wireError('invalidArgument', 'bad URL'))
 
 /** Routes check their own input, so Fastify need not load its schema compilers. */
 function noSchemas(): never {
@@ -113,7 +121,8 @@ async function finish(app: FastifyInstance, edge: Edge): Promise<void> {
   app.setNotFoundHandler((request, reply) => nobody(app, request, reply))
   app.setErrorHandler((error, request, reply) => {
     edge.logger.error({ url: request.url, error: String(error) }, 'a request failed')
-    return sendError(reply, refuse('internal', { outcome: 'unknown' }).error)
+    const tell = isAboutKeys(request.url) ? refuseKeys : sendError
+    return tell(reply, refuse('internal', { outcome: 'unknown' }).error)
   })
   await app.ready()
 }
@@ -202,6 +211,8 @@ function nobody(app: FastifyInstance, request: FastifyRequest, reply: FastifyRep
     void reply.header('allow', allowed.join(', '))
     return answer(reply, { ...wireError('unimplemented', 'Method Not Allowed'), http: 405 })
   }
+  if (url.startsWith('/services/') && app.hasRoute({ method: 'GET', url: '/services' }))
+    return refuseServicePath(reply)
   if (/^\/(v3|kvorum)\//.test(url)) return answer(reply, wireError('notFound', 'Not Found'))
   return reply.code(404).type('text/plain; charset=utf-8').send('404 page not found\n')
 }

@@ -96,6 +96,10 @@ async function respond(
 /** A refusal from in front of the routes. */
 export const refuseKeys = (reply: FastifyReply, error: KvError): FastifyReply => send(reply, problemOf(error))
 
+/** For a path below /services that no route takes. */
+export const refuseServicePath = (reply: FastifyReply): FastifyReply =>
+  send(reply, problem('notFound', { detail: SERVICE_PLACES }))
+
 const send = (reply: FastifyReply, { status, headers, body }: Answer): FastifyReply =>
   reply
     .code(status)
