@@ -449,3 +449,30 @@ t.test('requests sent without waiting for answers count towards --max-concurrent
   t.equal(statuses()[3], 'HTTP/1.1 200')
   wire.socket.destroy()
 })
+
+const pipelined = (path: string, message: object): string => {
+  const body = JSON.stringify(message)
+  return `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`
+}
+
+t.test('pipelined watches end when their connection closes', async t => {
+  await using server = await running()
+  const wire = await dial(server.port)
+  wire.socket.write(pipelined('/v3/watch', { create_request: { key: b64('a') } }).repeat(3))
+  await until(() => server.node.streams.size === 3 && wire.heard().includes('created'), 'three watches')
+  wire.socket.destroy()
+  await t.resolves(until(() => server.node.streams.size === 0, 'their end'))
+})
+
+t.test('pipelined calls are cancelled when their connection closes', async t => {
+  await using server = await running()
+  const { node } = server
+  let release = (): void => {}
+  node.held = new Promise(resolve => (release = resolve))
+  const wire = await dial(server.port)
+  wire.socket.write(pipelined('/v3/kv/range', { key: b64('a') }).repeat(3))
+  await until(() => node.seen.length === 3, 'three reads')
+  wire.socket.destroy()
+  await t.resolves(until(() => node.seen.every(({ options }) => options?.signal?.aborted), 'their end'))
+  release()
+})

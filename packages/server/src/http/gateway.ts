@@ -19,6 +19,7 @@ import type { Caller } from '../tracing/tracing.js'
 import { REGISTRY, type AnyStream, type AnyUnary } from '../rpc/registry.js'
 import { LargeRange } from '../rpc/largeRange.js'
 import { bodyBytesMax, readBody } from './body.js'
+import { whenClosed } from './closed.js'
 import { largeJson } from './largeAnswer.js'
 import { Patience } from './patience.js'
 
@@ -62,7 +63,7 @@ function unaryRoute(edge: Edge, rpc: AnyUnary) {
     const gone = new AbortController()
     const patience = Patience.of(request.headers, () => gone.abort())
     if (!patience.ok) return sendError(reply, patience.error)
-    reply.raw.once('close', () => gone.abort())
+    whenClosed(reply.raw, () => gone.abort())
     const body = await readBody(request.raw, bodyBytesMax(edge.limits.requestBytesMax))
     if (body.ok) edge.metrics.calls.received(body.value.length)
     const result = await run(
@@ -82,7 +83,8 @@ function unaryRoute(edge: Edge, rpc: AnyUnary) {
     )
     patience.value.stop()
     void reply.type(JSON_TYPE)
-    if (result.ok && result.value instanceof LargeRange) return sendLarge(edge, reply, result.value)
+    if (result.ok && result.value instanceof LargeRange)
+      return sendLarge(edge, reply, result.value, gone.signal)
     if (result.ok) {
       edge.metrics.calls.sent(result.value.length)
       return reply.send(result.value)
@@ -95,9 +97,9 @@ function unaryRoute(edge: Edge, rpc: AnyUnary) {
   }
 }
 
-function sendLarge(edge: Edge, reply: FastifyReply, answer: LargeRange): FastifyReply {
-  reply.raw.once('close', () => answer.close())
-  if (reply.raw.closed) answer.close()
+function sendLarge(edge: Edge, reply: FastifyReply, answer: LargeRange, gone: AbortSignal): FastifyReply {
+  gone.addEventListener('abort', () => answer.close(), { once: true })
+  if (gone.aborted) answer.close()
   const text = largeJson(answer, bytes => edge.metrics.calls.sent(bytes))
   return reply.send(Readable.from(text, { objectMode: false }))
 }
@@ -122,7 +124,7 @@ function streamRoute(edge: Edge, rpc: AnyStream) {
     const patience = Patience.of(request.headers, () => late())
     if (!patience.ok) return void sendError(reply, patience.error)
     reply.hijack()
-    reply.raw.once('close', () => patience.value.stop())
+    whenClosed(reply.raw, () => patience.value.stop())
     late = pump(edge, rpc, open, request.raw, reply.raw)
   }
 }
@@ -172,7 +174,7 @@ function pump(
   })
   request.on('error', open.cancelled)
   response.on('error', open.cancelled)
-  response.on('close', open.cancelled)
+  whenClosed(response, open.cancelled)
   return () => {
     if (response.writableEnded) return
     open.cancelled()

@@ -1,8 +1,9 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { MalformedError, ok, refuse, type KvError, type Result } from '@kvorum/model'
 import type { Edge } from '../../edge/edge.js'
 import { bodyBytesMax, readBody } from '../body.js'
+import { whenClosed } from '../closed.js'
 import type { Answer } from './answer.js'
 import { callsOf } from './calls.js'
 import { DELETE_KEY } from './deleteKey.js'
@@ -113,7 +114,7 @@ async function answerOf(
   reply: FastifyReply,
 ): Promise<Answer | null> {
   const { raw } = request
-  const signal = whenGone(raw, reply.raw)
+  const signal = whenGone(reply.raw)
   const query = record(operation.query).read(request.query, '?')
   const key = operation.path === '/kv/{key}' ? keyIn(request.originalUrl) : Buffer.alloc(0)
   const body = await bodyOf(edge, operation, request)
@@ -136,14 +137,9 @@ async function answerOf(
   return operation.handle(exchange, query)
 }
 
-function whenGone(request: IncomingMessage, response: ServerResponse): AbortSignal {
+function whenGone(response: ServerResponse): AbortSignal {
   const gone = new AbortController()
-  const { socket } = request
-  response.once('close', () => gone.abort())
-  // A response that is queued behind another on its connection never emits 'close'.
-  request.once('close', () => {
-    if (socket.destroyed) gone.abort()
-  })
+  whenClosed(response, () => gone.abort())
   return gone.signal
 }
 
