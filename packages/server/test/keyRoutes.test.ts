@@ -302,3 +302,23 @@ t.test('a write whose lease was not granted in time was not applied', async t =>
   t.match(answer, { status: 503, body: { code: 'timeout', outcome: 'notApplied' } })
   t.match((await ask(server, 'PUT', '/a', 'x')).body, { outcome: 'unknown' }, 'unlike one that was sent')
 })
+
+t.test('a page is filled across shards, and the last one has no cursor', async t => {
+  await using server = await withHistory('--initial-split-keys=g,m,t,x')
+  for (const key of ['a', 'b', 'h', 'u', 'v']) await ask(server, 'PUT', `/${key}`, key)
+  const page = async (query: string) =>
+    (await ask(server, 'GET', `/?prefix&keys${query}`)).body as { keys: string[]; cursor?: string }
+  t.hasStrict(await page(''), { keys: ['a', 'b', 'h', 'u', 'v'], cursor: undefined })
+  const first = await page('&limit=4')
+  t.strictSame(first.keys, ['a', 'b', 'h', 'u'])
+  t.hasStrict(await page(`&limit=4&cursor=${first.cursor}`), { keys: ['v'], cursor: undefined })
+  t.notOk((await page('&limit=5')).cursor)
+  for (const key of ['b', 'h', 'u']) await ask(server, 'PUT', `/${key}`, Buffer.alloc(400 * 1024, 'x'))
+  const cut = (await ask(server, 'GET', '/?prefix')).body as { entries: { key: string }[]; cursor: string }
+  t.strictSame(
+    cut.entries.map(({ key }) => key),
+    ['a', 'b', 'h'],
+    'the limit in bytes is for all shards together',
+  )
+  t.strictSame((await page(`&cursor=${cut.cursor}`)).keys, ['u', 'v'])
+})

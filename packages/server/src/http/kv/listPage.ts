@@ -1,4 +1,4 @@
-import { MalformedError, prefixRange, refuse, successor, type KeyValue, type Result } from '@kvorum/model'
+import { MalformedError, ok, prefixRange, refuse, successor, type KeyValue, type Result } from '@kvorum/model'
 import { toClientRequest, type Init, type pb } from '@kvorum/protocol'
 import type { AnyUnary } from '../../rpc/registry.js'
 import { isLast, pagesOf, readRangePage, type RangePage } from '../../rpc/rangePages.js'
@@ -11,11 +11,12 @@ import { problemOf } from './problem.js'
 import { rangeFields } from './reads.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
-/** An answer ends with the key that makes it larger than this. */
+/** A page holds no more than this, unless its first pair is larger. */
 const PAGE_BYTES = 1024 * 1024
 
-/** The call Range, answered with as much as fits a page. */
-export const PAGE: AnyUnary = {
+type PageReader = typeof readRangePage
+
+const rangeCall = (read: PageReader): AnyUnary => ({
   ...unaryNamed(RANGE),
   handle: (edge, message, call): Promise<Result<RangePage>> => {
     const prepared = toClientRequest(RANGE, message as RequestOf<typeof RANGE>)
@@ -23,9 +24,33 @@ export const PAGE: AnyUnary = {
     const { request } = prepared.value
     if (request.kind !== 'read' || request.op.kind !== 'range') return Promise.resolve(refuse('internal'))
     const { op } = request
-    return readRangePage(edge, pagesOf({ ...request, op }, PAGE_BYTES), call)
+    return read(edge, pagesOf({ ...request, op }, PAGE_BYTES), call)
   },
+})
+
+const bytesOf = (kvs: readonly KeyValue[]): number =>
+  kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
+
+/** The node ends a page at the end of a shard: this reads on, at the same revision, while there is room. */
+const readFullPage: PageReader = async (edge, read, call) => {
+  const first = await readRangePage(edge, read, call)
+  if (!first.ok) return first
+  let { kvs, next } = first.value
+  let room = read.pageBytes - bytesOf(kvs)
+  while (!isLast(next) && room > 0) {
+    const more = await readRangePage(edge, { ...next, pageBytes: room }, call)
+    if (!more.ok) return more
+    room -= bytesOf(more.value.kvs)
+    if (room < 0) break
+    kvs = [...kvs, ...more.value.kvs]
+    next = more.value.next
+  }
+  return ok({ header: first.value.header, kvs, next })
 }
+
+/** The call Range, answered with as much of one shard as fits a page. */
+export const PAGE = rangeCall(readRangePage)
+const FULL_PAGE = rangeCall(readFullPage)
 
 export interface PageWish {
   readonly prefix: Uint8Array
@@ -51,7 +76,7 @@ export async function readPage(calls: Calls, wish: PageWish): Promise<Answer> {
     keys_only: keysOnly,
     max_age_ms: wish.maxAgeMs,
   }
-  const page = await calls.run<RangePage>(PAGE, message)
+  const page = await calls.run<RangePage>(FULL_PAGE, message)
   if (!page.ok) return problemOf(page.error)
   const { header, kvs, next } = page.value
   const revision = place?.revision ?? (wish.revision || header.revision)
