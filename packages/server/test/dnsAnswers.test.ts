@@ -307,3 +307,17 @@ t.test('while no member serves, the others are still asked only once a second', 
   now = 1_000
   await t.rejects(source.members('client', false), /failure 2/)
 })
+
+/** The data of the records with which a service at these places is answered. */
+async function recordsOf(places: readonly Place[], type: string): Promise<unknown[]> {
+  const own = { ...source, service: () => Promise.resolve(places) }
+  const asked = new Responder({ domain: DOMAIN, source: own, random: () => 0.5, counted: () => {} })
+  const { answers = [] } = decode((await asked.answer(question('a.service.kvorum', type), false))!)
+  return answers.map(record => (record as { data: unknown }).data)
+}
+
+t.test('many instances of one address family do not hide those of the other', async t => {
+  const places = [...SERVICES.many!, place('fd00::7', 80)]
+  t.strictSame(await recordsOf(places, 'AAAA'), ['fd00::7'])
+  for (const type of ['A', 'SRV']) t.equal((await recordsOf(places, type)).length, 64, type)
+})

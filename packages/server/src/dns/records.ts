@@ -35,7 +35,6 @@ export function ordered(places: readonly Place[], random: () => number): readonl
     .map(place => ({ place, late: -Math.log(1 - random()) / Math.max(place.weight, 1e-9) }))
     .sort((a, b) => a.place.priority - b.place.priority || a.late - b.late)
     .map(({ place }) => place)
-    .slice(0, RECORDS_MAX)
 }
 
 const addressRecord = (name: string, address: string): Answer => ({
@@ -52,7 +51,7 @@ export function srvRecords(
   domain: string,
 ): { readonly answers: readonly Answer[]; readonly additionals: readonly Answer[] } {
   const additionals = new Map<string, Answer>()
-  const answers = places.map(({ host, port, weight, priority }): Answer => {
+  const answers = places.slice(0, RECORDS_MAX).map(({ host, port, weight, priority }): Answer => {
     const target = isIP(host) === 0 ? host : nameOfAddress(host, domain)
     if (target !== host) additionals.set(target, addressRecord(target, host))
     return { type: 'SRV', name, ttl: TTL_SECONDS, data: { target, port, weight, priority } }
@@ -69,7 +68,7 @@ export function addressRecords(name: string, type: string, places: readonly Plac
   const [first] = places
   const near = places.filter(({ priority }) => priority === first!.priority)
   const hosts = new Set(near.map(({ host }) => host).filter(host => isIP(host) === family))
-  if (hosts.size > 0) return [...hosts].map(host => addressRecord(name, host))
+  if (hosts.size > 0) return [...hosts].slice(0, RECORDS_MAX).map(host => addressRecord(name, host))
   const named = near.every(({ host }) => isIP(host) === 0) ? first : undefined
   return named === undefined ? [] : [{ type: 'CNAME', name, ttl: TTL_SECONDS, data: named.host }]
 }
