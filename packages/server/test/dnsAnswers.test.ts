@@ -321,3 +321,10 @@ t.test('many instances of one address family do not hide those of the other', as
   t.strictSame(await recordsOf(places, 'AAAA'), ['fd00::7'])
   for (const type of ['A', 'SRV']) t.equal((await recordsOf(places, type)).length, 64, type)
 })
+
+t.test('an instance of weight 0 has an address record only as a last resort', async t => {
+  const spare = place('10.0.0.9', 80, { weight: 0 })
+  t.strictSame(await recordsOf([spare, place('10.0.0.7', 80)], 'A'), ['10.0.0.7'])
+  t.strictSame(await recordsOf([spare], 'A'), ['10.0.0.9'])
+  t.equal((await recordsOf([spare, place('10.0.0.7', 80)], 'SRV')).length, 2, 'SRV records carry the weight')
+})

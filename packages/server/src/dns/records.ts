@@ -60,17 +60,23 @@ export function srvRecords(
 }
 
 /**
- * Addresses alone. They carry no priority, so that only the nearest places are told. Where there are none but names, one of these
+ * Addresses alone. They carry no priority or weight, so only the preferred places are told. Where there are none but names, one of these
  * stands for the others.
  */
 export function addressRecords(name: string, type: string, places: readonly Place[]): readonly Answer[] {
   const family = type === 'A' ? 4 : 6
-  const [first] = places
-  const near = places.filter(({ priority }) => priority === first!.priority)
+  const near = preferred(places)
   const hosts = new Set(near.map(({ host }) => host).filter(host => isIP(host) === family))
   if (hosts.size > 0) return [...hosts].slice(0, RECORDS_MAX).map(host => addressRecord(name, host))
-  const named = near.every(({ host }) => isIP(host) === 0) ? first : undefined
+  const named = near.every(({ host }) => isIP(host) === 0) ? near[0] : undefined
   return named === undefined ? [] : [{ type: 'CNAME', name, ttl: TTL_SECONDS, data: named.host }]
+}
+
+/** Of ordered places: the nearest, and of these the ones of weight 0 only if there are no others. */
+function preferred(places: readonly Place[]): readonly Place[] {
+  const near = places.filter(({ priority }) => priority === places[0]!.priority)
+  const weighted = near.filter(({ weight }) => weight > 0)
+  return weighted.length > 0 ? weighted : near
 }
 
 /** Tells for how long it may be remembered that there is nothing. */
