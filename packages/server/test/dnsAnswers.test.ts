@@ -328,3 +328,9 @@ t.test('an instance of weight 0 has an address record only as a last resort', as
   t.strictSame(await recordsOf([spare], 'A'), ['10.0.0.9'])
   t.equal((await recordsOf([spare, place('10.0.0.7', 80)], 'SRV')).length, 2, 'SRV records carry the weight')
 })
+
+t.test('a host name may end in a dot', async t => {
+  const places = placesOf([{ address: 'web.example.org.:80' }, { address: 'web..:80' }], '')
+  t.match(await recordsOf(places, 'SRV'), { length: 1, 0: { target: 'web.example.org', port: 80 } })
+  t.strictSame(await recordsOf(places, 'A'), ['web.example.org'])
+})

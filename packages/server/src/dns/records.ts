@@ -16,9 +16,13 @@ export const TTL_SECONDS = 5
 const RECORDS_MAX = 64
 const SERIAL = 1
 
-/** An IP address, too. */
+/** An IP address, too. A name may end in a dot. */
 const isName = (host: string): boolean =>
-  isIP(host) !== 0 || host.split('.').every(label => label !== '' && label.length < 64)
+  isIP(host) !== 0 ||
+  host
+    .replace(/\.$/, '')
+    .split('.')
+    .every(label => label !== '' && label.length < 64)
 
 /** Where instances are; `zone` is the one that comes first, '' none. What has no host and port is not for DNS. */
 export const placesOf = (instances: readonly ServiceInstance[], zone: string): readonly Place[] =>
