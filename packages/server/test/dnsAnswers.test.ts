@@ -1,5 +1,6 @@
 import { Resolver } from 'node:dns/promises'
 import { connect } from 'node:net'
+import { setImmediate as nextRound } from 'node:timers/promises'
 import { decode, encode, type Packet } from 'dns-packet'
 import t, { type Test } from 'tap'
 import { dnsMembers } from '#src/founding/dnsMembers.js'
@@ -333,4 +334,18 @@ t.test('a host name may end in a dot', async t => {
   const places = placesOf([{ address: 'web.example.org.:80' }, { address: 'web..:80' }], '')
   t.match(await recordsOf(places, 'SRV'), { length: 1, 0: { target: 'web.example.org', port: 80 } })
   t.strictSame(await recordsOf(places, 'A'), ['web.example.org'])
+})
+
+t.test('a client that ends its side after the question still gets the answer', async t => {
+  const own = responder()
+  // As with a read from the store, the answer takes longer than the end of the question takes to be seen.
+  const { port } = await listening(t, async (message, isUdp) => {
+    for (let round = 0; round < 5; round++) await nextRound()
+    return own.answer(message, isUdp)
+  })
+  const asked = question('billing.service.kvorum', 'A')
+  const socket = connect({ port, host: '127.0.0.1' })
+  socket.end(Buffer.concat([Buffer.of(0, asked.length), asked]))
+  const heard = Buffer.concat(await socket.toArray())
+  t.match(heard.length > 0 && decode(heard.subarray(2)), { answers: [{ data: '10.0.0.7' }] })
 })

@@ -39,7 +39,8 @@ export class DnsListener {
 
   /** Where it listens. Rejects with the system's error. */
   async listen({ host, port }: HostPort): Promise<HostPort> {
-    const tcp = createServer(socket => this.#serve(socket))
+    // A client may end its side after the question and still wait for the answer.
+    const tcp = createServer({ allowHalfOpen: true }, socket => this.#serve(socket))
     tcp.maxConnections = this.#bounds.connectionsMax
     this.#servers.push(tcp)
     await new Promise<void>((resolve, reject) =>
