@@ -99,3 +99,13 @@ export async function dial(port: number): Promise<Wire> {
   await new Promise((resolve, reject) => socket.once('connect', resolve).once('error', reject))
   return { socket, heard: () => Buffer.concat(chunks).toString('latin1'), closed: () => closed }
 }
+
+/** The warnings about too many listeners that Node gives from now on, until it is disposed of. */
+export function listenerWarnings(): { readonly heard: readonly string[] } & Disposable {
+  const heard: string[] = []
+  const hear = ({ name, message }: Error): void => {
+    if (name === 'MaxListenersExceededWarning') heard.push(message)
+  }
+  process.on('warning', hear)
+  return { heard, [Symbol.dispose]: () => void process.off('warning', hear) }
+}

@@ -5,7 +5,7 @@ import { decodeInstance, type ServiceInstance } from '@kvorum/model'
 import { accepted, rejected } from '#src/config/flag.js'
 import { runCheck, type CheckParts } from '#src/services/runCheck.js'
 import { Schedule } from '#src/services/schedule.js'
-import { until, type Running } from './harness.js'
+import { listenerWarnings, until, type Running } from './harness.js'
 import { ask, withHistory } from './keys.js'
 
 const HOST = '127.0.0.1'
@@ -175,4 +175,19 @@ t.test('the leader checks what is registered, and writes what has changed', asyn
   t.match(await read(server, 'plain'), { address }, 'the others stay')
   const metrics = await (await fetch(`${server.url}/metrics`)).text()
   t.match(metrics, /kvorum_service_checks_total\{outcome="passed"\} [1-9]/)
+})
+
+t.test('many checks at a time do not make Node warn of a leak', async t => {
+  using warnings = listenerWarnings()
+  let asked = 0
+  const address = await serving(
+    t,
+    createServer(() => asked++),
+  )
+  await using server = await withHistory('--service-check-allow=127.0.0.0/8')
+  const value = JSON.stringify({ Addr: address, Check: { kind: 'http', timeout: 60 } })
+  const puts = Array.from({ length: 12 }, (_, id) => ({ op: 'put', key: `services/web/${id}`, value }))
+  await ask(server, 'POST', '', { do: puts })
+  await until(() => asked === puts.length, 'all checks')
+  t.strictSame(warnings.heard, [])
 })

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import {
   decodeInstance,
@@ -69,6 +70,8 @@ export class Checker {
     if (!leads) return this.#end()
     if (this.#reign !== null) return
     this.#reign = new AbortController()
+    // Every check that is under way listens to it; the schedule bounds them.
+    setMaxListeners(0, this.#reign.signal)
     void this.#lead(this.#reign.signal)
   }
 
