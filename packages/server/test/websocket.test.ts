@@ -120,3 +120,16 @@ t.test('a handshake that is none is refused; a server that stops ends all', asyn
   await until(() => one.state() === 'closed', 'the end')
   t.match(one.got[1], { error: { message: 'etcdserver: server stopped' } })
 })
+
+t.test('a refused WebSocket does not keep its connection', async t => {
+  await using server = await running()
+  const { socket, closed } = await dial(server.port)
+  socket.write('GET /nothing HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n')
+  await until(closed, 'the refusal')
+  // Writing fails only when the server has let go of the connection.
+  const isReset = (): boolean => {
+    socket.write('x')
+    return socket.destroyed
+  }
+  await t.resolves(until(isReset, 'the reset'))
+})

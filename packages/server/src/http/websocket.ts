@@ -80,6 +80,8 @@ function asPlainRequest(server: Server, request: IncomingMessage, socket: Duplex
 }
 
 function refuseUpgrade(socket: Duplex, status: number): void {
+  // Nobody reads from it or times it any more: it would stay open for as long as the client keeps its side open.
+  socket.once('finish', () => socket.destroy())
   socket.end(
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`,
   )
