@@ -1,7 +1,7 @@
 import { request as httpRequest } from 'node:http'
 import { WebSocket } from 'ws'
 import t from 'tap'
-import { dial, running, until, type Running } from './harness.js'
+import { dial, listenerWarnings, running, until, type Running } from './harness.js'
 
 const b64 = (text: string): string => Buffer.from(text).toString('base64')
 
@@ -132,4 +132,16 @@ t.test('a refused WebSocket does not keep its connection', async t => {
     return socket.destroyed
   }
   await t.resolves(until(isReset, 'the reset'))
+})
+
+t.test('a client that wishes for another protocol in every request leaves no listeners behind', async t => {
+  using warnings = listenerWarnings()
+  await using server = await running(['--connection-thread'])
+  const { socket, heard } = await dial(server.port)
+  for (let sent = 1; sent <= 12; sent++) {
+    socket.write('GET /version HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: h2c\r\n\r\n')
+    await until(() => heard().split('etcdserver').length > sent, 'the answer')
+  }
+  socket.destroy()
+  t.strictSame(warnings.heard, [])
 })

@@ -76,6 +76,8 @@ function asPlainRequest(server: Server, request: IncomingMessage, socket: Duplex
     if (!/^(connection|upgrade|http2-settings)$/i.test(name)) lines.push(`${name}: ${rawHeaders[at + 1]!}`)
   }
   socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]))
+  // Node adds these for each 'connection', and on an upgrade takes them off real sockets only.
+  socket.removeAllListeners('pause').removeAllListeners('resume')
   server.emit('connection', socket)
 }
 
