@@ -1,3 +1,4 @@
+import { promises as dns } from 'node:dns'
 import { getEventListeners } from 'node:events'
 import { constants, createServer as createHttp2 } from 'node:http2'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
@@ -358,6 +359,8 @@ t.test('signals, limits and closing end what is pending', async t => {
 t.test('the library says by these texts that it sent nothing', async t => {
   const server = await FakeServer.start(t)
   const { client } = new Endpoint(server.endpoint.slice(7), credentials.createInsecure(), {}, systemClock)
+  // The library's resolver runs, but no question leaves this process.
+  const lookups = t.capture(dns, 'lookup', () => Promise.reject(new Error('no such host')))
   const nowhere = new Endpoint('no-such-host.invalid:1', credentials.createInsecure(), {}, systemClock).client
   server.stop()
   const taken: Socket[] = []
@@ -382,6 +385,8 @@ t.test('the library says by these texts that it sent nothing', async t => {
   t.match(refused.details, /^No connection established/)
   t.match(classify(refused, 'write'), { code: 'ERR_KV_NOT_CONNECTED', indeterminate: false, retryable: true })
   const unresolved = await attempt(nowhere)
+  t.equal(lookups()[0]?.args[0], 'no-such-host.invalid')
+  t.match(unresolved.details, /^Name resolution failed/)
   t.match(
     classify(unresolved, 'write'),
     { code: 'ERR_KV_NOT_CONNECTED', indeterminate: false },
