@@ -1,7 +1,9 @@
+import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { LIMITS } from '@kvorum/model'
+import type { pb } from '@kvorum/protocol'
 import t from 'tap'
 import { Answers } from '#src/rpc/pipe/answers.js'
 
@@ -42,5 +44,38 @@ t.test('answers that have been sent are not kept while others wait', async t => 
     sent,
     Array.from({ length: responses.length - answers.waiting }, (_, at) => at + 1),
     'each once, in order',
+  )
+})
+
+t.test('a large answer gets to its end while small ones keep the stream busy', async t => {
+  const untaken: (() => void)[] = []
+  const sent: pb.PipedAnswer[] = []
+  const answers = new Answers(
+    {
+      send: (response, taken) => {
+        sent.push(...response.answers!)
+        untaken.push(taken!)
+      },
+      end: () => undefined,
+      flow: () => undefined,
+    },
+    () => undefined,
+  )
+  let last = 1
+  const addSmall = (): void => answers.add(++last, new Uint8Array(LIMITS.pipedMessageBytes))
+  const large = randomBytes(5 * LIMITS.pipedMessageBytes)
+  for (let i = 0; i < 10; i++) addSmall()
+  answers.add(1, large)
+  for (let i = 0; i < 100; i++) {
+    await nextTurn()
+    untaken.shift()!()
+    addSmall()
+  }
+  const parts = sent.filter(({ number }) => number === 1)
+  t.same(parts.at(-1), { number: 1 }, 'it has ended')
+  t.ok(large.equals(Buffer.concat(parts.slice(0, -1).map(({ response }) => response))))
+  t.ok(
+    sent.every(({ number }, at) => number !== 1 || !sent[at + 1]?.more),
+    'small ones leave between its parts',
   )
 })

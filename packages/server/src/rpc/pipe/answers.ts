@@ -5,6 +5,13 @@ import { LargeRange } from '../largeRange.js'
 
 type Answer = Init<pb.PipedAnswer> & { readonly number: number }
 
+/** A large answer that waits to add its next part. */
+interface Turn {
+  /** How many answers have to be handed on before it, counted from the first of the stream. */
+  readonly after: number
+  readonly resume: () => void
+}
+
 const UNREAD = {
   code: STATUS.resourceExhausted.grpc,
   details: 'the client does not read what it asks for',
@@ -13,7 +20,8 @@ const UNREAD = {
 
 /**
  * Answers on their way to the client of one stream. What is ready in one turn leaves together. A large answer leaves in parts, so
- * that the small ones need not wait for it; and no more is handed to the transport than the client reads.
+ * that the small ones need not wait for it. Each part waits only for what came before it, so that they cannot hold it up for ever.
+ * No more is handed to the transport than the client reads.
  */
 export class Answers {
   readonly #out: StreamOut<Partial<pb.PipeResponse>>
@@ -23,8 +31,10 @@ export class Answers {
   #sent = 0
   /** Numbers of large answers that are not sent to their end. */
   readonly #large = new Set<number>()
-  /** What wants to be told when there is room for a part. */
-  #parts: (() => void)[] = []
+  /** In the order in which they came. */
+  readonly #turns: Turn[] = []
+  /** Answers and parts that have been handed on since the stream began. */
+  #handedOn = 0
   /** Bytes that wait here, and bytes that the transport has. */
   #held = 0
   #passed = 0
@@ -65,7 +75,7 @@ export class Answers {
     this.#large.clear()
     this.#ready = []
     this.#sent = 0
-    this.#wake()
+    for (const { resume } of this.#turns.splice(0)) resume()
   }
 
   // --- large ones
@@ -114,8 +124,8 @@ export class Answers {
 
   #turn(): Promise<void> {
     if (this.#closed) return Promise.resolve()
-    return new Promise(resolve => {
-      this.#parts.push(resolve)
+    return new Promise(resume => {
+      this.#turns.push({ after: this.#handedOn + this.#ready.length - this.#sent, resume })
       this.#schedule()
     })
   }
@@ -144,12 +154,15 @@ export class Answers {
 
   readonly #flush = (): void => {
     this.#scheduled = false
-    while (this.#sent < this.#ready.length && this.#hasRoom()) this.#sendSome()
+    while (this.#hasRoom()) {
+      this.#wake()
+      if (this.#sent === this.#ready.length) break
+      this.#sendSome()
+    }
     if (this.#closed) return
     if (this.#sent < this.#ready.length) return this.#forgetSent()
     this.#ready = []
     this.#sent = 0
-    if (this.#hasRoom()) this.#wake()
     if (this.waiting === 0) this.#emptied()
   }
 
@@ -170,6 +183,7 @@ export class Answers {
     let bytes = 0
     while (this.#sent < this.#ready.length && bytes < LIMITS.pipedMessageBytes)
       bytes += sizeOf(this.#ready[this.#sent++]!)
+    this.#handedOn += this.#sent - from
     this.#held -= bytes
     this.#passed += bytes
     this.#read(this.#held < LIMITS.pipedAnswersBytesUnread)
@@ -181,11 +195,9 @@ export class Answers {
     })
   }
 
-  /** One part of each large answer. */
+  /** One part of each large answer whose turn it is. */
   #wake(): void {
-    const parts = this.#parts
-    this.#parts = []
-    for (const resume of parts) resume()
+    while (this.#turns.length > 0 && this.#turns[0]!.after <= this.#handedOn) this.#turns.shift()!.resume()
   }
 }
 
