@@ -1,7 +1,8 @@
 import { backoffMs, type RetryPolicy } from './backoff.js'
 import type { CallKind } from './classify.js'
-import { sleep } from './clock.js'
+import { sleep, TIMER_MAX_MS } from './clock.js'
 import { KvorumError } from './error.js'
+import type { Headers } from './headers.js'
 import { retryOf, timeoutOf, type CallOptions, type Settings } from './options.js'
 
 /** How much time one call has left, and whether it may be tried again. */
@@ -28,6 +29,15 @@ export class Attempts {
     return kind === 'read' ? Math.min(this.leftMs(), this.#settings.attemptTimeoutMs) : this.leftMs()
   }
 
+  /** Waits for the token as long as the call has time. The request for it goes on, for other calls. */
+  untilToken(asked: Promise<Headers>): Promise<Headers> {
+    return new Promise((resolve, reject) => {
+      const ms = Math.min(this.leftMs(), TIMER_MAX_MS)
+      const cancel = this.#settings.clock.timer(ms, () => reject(noTokenInTime()))
+      void asked.then(resolve, reject).finally(cancel)
+    })
+  }
+
   /** Resolves when it is time for the next attempt. Rejects with `error` if there is none. */
   async pauseOrThrow(error: unknown): Promise<void> {
     if (!(error instanceof KvorumError) || !error.retryable) throw error
@@ -42,6 +52,11 @@ export class Attempts {
     if (pause > 0) await sleep(clock, pause)
   }
 }
+
+const noTokenInTime = (): KvorumError =>
+  new KvorumError('ERR_KV_DEADLINE_EXCEEDED', 'Deadline exceeded while waiting for an authentication token', {
+    retryable: true,
+  })
 
 /** A failure after which the next attempt need not wait. */
 export const atOnce = ({ code, message, grpcStatus }: KvorumError, cause: Error): KvorumError =>

@@ -98,7 +98,7 @@ const pem = (text: string | Uint8Array | undefined): Buffer | null =>
 export class Session {
   readonly #auth: AuthOptions | null
   readonly #authenticate: (username: string, password: string) => Promise<string>
-  #token: Promise<string> | null = null
+  #token: string | Promise<string> | null = null
 
   constructor(
     auth: AuthOptions | undefined,
@@ -108,44 +108,31 @@ export class Session {
     this.#authenticate = authenticate
   }
 
-  /** The token, together with the `others` that go with the call. */
+  /** The token, together with the `others` that go with the call. A promise only while the token is being fetched. */
   headers(others: Headers = NO_HEADERS): Headers | Promise<Headers> {
-    return this.#auth === null ? others : this.#withToken(others)
+    if (this.#auth === null) return others
+    if ('token' in this.#auth) return withToken(others, this.#auth.token)
+    const token = (this.#token ??= this.#fetch(this.#auth.username, this.#auth.password))
+    return typeof token === 'string' ? withToken(others, token) : token.then(got => withToken(others, got))
   }
 
-  async #withToken(others: Headers): Promise<Headers> {
-    const token = await this.#current()
-    return token === null || token === '' ? others : { ...others, token }
-  }
-
-  async #current(): Promise<string | null> {
-    if (this.#auth === null) return null
-    if ('token' in this.#auth) return this.#auth.token
-    if (this.#token === null) {
-      const token = this.#authenticate(this.#auth.username, this.#auth.password)
-      this.#token = token
+  #fetch(username: string, password: string): Promise<string> {
+    const fetching = this.#authenticate(username, password)
+    void fetching.then(
+      token => (this.#token = token),
       // A failure is for those who wait now; the next call asks again.
-      token.catch(() => this.#forget(token))
-    }
-    return this.#token
-  }
-
-  #forget(token: Promise<string> | null): void {
-    if (this.#token === token) this.#token = null
+      () => (this.#token = null),
+    )
+    return fetching
   }
 
   /** Whether another token may do; the next call then fetches one. */
   renew(headers: Headers): boolean {
     if (this.#auth === null || 'token' in this.#auth) return false
-    const used = tokenIn(headers)
-    const current = this.#token
     // Another call may have renewed it already.
-    void current?.then(
-      token => {
-        if (token === used) this.#forget(current)
-      },
-      () => undefined,
-    )
+    if (this.#token === tokenIn(headers)) this.#token = null
     return true
   }
 }
+
+const withToken = (others: Headers, token: string): Headers => (token === '' ? others : { ...others, token })

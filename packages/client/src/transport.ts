@@ -11,7 +11,7 @@ import { closedError, KvorumError, notConnected } from './error.js'
 import { joined, metadataOf, NO_HEADERS, type Headers } from './headers.js'
 import { METHODS, type Method } from './method.js'
 import type { Route } from './servers/route.js'
-import { timeoutOf, type AuthOptions, type CallOptions, type Settings } from './options.js'
+import type { AuthOptions, CallOptions, Settings } from './options.js'
 import { newCall, PendingCalls, type PendingCall } from './pendingCalls.js'
 import { Convoy } from './pipe/convoy.js'
 import { Ways } from './pipe/way.js'
@@ -118,13 +118,15 @@ export class Transport {
     options: CallOptions = {},
     pending = this.#pending,
   ): Promise<Response> {
-    const timeoutMs = timeoutOf(this.settings, options)
+    const attempts = new Attempts(this.settings, options)
     return pending.run(options.signal, async call => {
       for (let isRetry = false; ; isRetry = true) {
-        const failure = await endpoint.ready(Math.min(timeoutMs, this.settings.connectTimeoutMs))
+        const failure = await endpoint.ready(Math.min(attempts.leftMs(), this.settings.connectTimeoutMs))
         if (failure !== null) throw notConnected(failure)
-        const headers = await this.#session.headers()
+        const asked = this.#session.headers()
+        const headers = asked instanceof Promise ? await attempts.untilToken(asked) : asked
         try {
+          const timeoutMs = attempts.leftMs()
           const message = method.encode(request)
           return await send({ endpoint, way: null, method, message, headers, timeoutMs, kind }, call)
         } catch (error) {
@@ -213,7 +215,7 @@ export class Transport {
       try {
         const endpoint = await this.#serverFor(attempts, route)
         const asked = this.#session.headers(others)
-        const headers = asked instanceof Promise ? await asked : asked
+        const headers = asked instanceof Promise ? await attempts.untilToken(asked) : asked
         const way = this.#ways?.to(endpoint) ?? null
         sent = { endpoint, way, method, message, headers, timeoutMs: attempts.timeoutMs(kind), kind }
         return await send(sent, call)

@@ -1,0 +1,54 @@
+import t, { type Test } from 'tap'
+import { connect, KvorumClient, type ConnectOptions } from '@kvorum/client'
+import { FakeServer, until } from './fakeServer.js'
+import { ManualClock } from './manualClock.js'
+
+const AUTHENTICATE = 'etcdserverpb.Auth/Authenticate'
+const PUT = 'etcdserverpb.KV/Put'
+/** Longer than any test may take. */
+const HOUR_MS = 3_600_000
+
+interface Rig {
+  readonly server: FakeServer
+  readonly db: KvorumClient
+  readonly clock: ManualClock
+}
+
+async function start(t: Test, options: Partial<ConnectOptions>): Promise<Rig> {
+  const server = await FakeServer.start(t)
+  const clock = new ManualClock()
+  // Neither an attempt's timeout nor a ping ends a wait.
+  const patient = { attemptTimeoutMs: HOUR_MS, channelOptions: { 'grpc.keepalive_time_ms': HOUR_MS } }
+  const db = await connect({ endpoints: server.endpoint, clock, ...patient, ...options })
+  t.teardown(() => db.close())
+  return { server, db, clock }
+}
+
+/** The server never answers the request for a token. */
+async function withoutToken(t: Test): Promise<Rig> {
+  const rig = await start(t, { auth: { username: 'ann', password: 'hers' }, exactlyOnce: false })
+  rig.server.unary(AUTHENTICATE, () => 'silence')
+  return rig
+}
+
+const tokenAsked = (server: FakeServer): Promise<void> =>
+  until(() => server.count(AUTHENTICATE) === 1, 'the client asks for a token')
+
+/** Its value or its error. Fails instead of hanging. */
+async function ended(promise: Promise<unknown>): Promise<unknown> {
+  const results: unknown[] = []
+  void promise.catch((error: unknown) => error).then(result => results.push(result))
+  await until(() => results.length > 0, 'it ends')
+  return results[0]
+}
+
+t.test('the timeout of a call covers the wait for a token', async t => {
+  const { server, db, clock } = await withoutToken(t)
+  const calls = [db.put('k', 'v', { timeoutMs: 100 }), db.status(server.endpoint, { timeoutMs: 100 })]
+  const errors = Promise.all(calls.map(ended))
+  await tokenAsked(server)
+  clock.advance(100)
+  const late = { code: 'ERR_KV_DEADLINE_EXCEEDED', outcome: 'notApplied', retryable: true }
+  t.match(await errors, [late, late])
+  t.equal(server.count(PUT), 0)
+})
