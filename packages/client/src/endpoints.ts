@@ -1,4 +1,5 @@
 import { connectivityState } from '@grpc/grpc-js'
+import type { Clock } from './clock.js'
 import { parseEndpoint, type Target } from './endpoint.js'
 import { notConnected } from './error.js'
 import type { Ask } from './servers/ask.js'
@@ -15,6 +16,7 @@ const NONE: ReadonlySet<Target> = new Set()
 
 export interface EndpointsOptions {
   readonly connectTimeoutMs: number
+  readonly clock: Clock
   /** Of those that are equally good. */
   readonly pick: Pick
   /** Null: the servers stay those that were given. */
@@ -48,7 +50,7 @@ export class Endpoints {
     return this.#all.length === 1 && this.#options.discovery === null
   }
 
-  /** A connected server. Rejects (not sent, retryable) when each was tried and none connects. */
+  /** A connected server. Rejects (not sent, retryable) when each was tried and none connects. `timeoutMs` is for all together. */
   acquire(timeoutMs = Infinity, route: Route | null = null): Target | Promise<Target> {
     const first = this.#pick(NONE, route)
     return first?.state === connectivityState.READY
@@ -60,14 +62,26 @@ export class Endpoints {
     const { discovery } = this.#options
     const failures: string[] = []
     const tried = new Set<Target>()
-    let target = await this.#reach(first, timeoutMs, route, tried, failures)
+    const nextWaitMs = this.#waitsWithin(timeoutMs)
+    let target = await this.#reach(first, nextWaitMs, route, tried, failures)
     if (target === null && discovery !== null) {
-      const failure = await discovery.restart(this, Math.min(timeoutMs, this.#options.connectTimeoutMs))
+      const failure = await discovery.restart(this, nextWaitMs())
       if (failure !== null) failures.push(failure)
-      target = await this.#reach(this.#pick(tried, route), timeoutMs, route, tried, failures)
+      target = await this.#reach(this.#pick(tried, route), nextWaitMs, route, tried, failures)
     }
     if (target === null) throw notConnected(`no server can be reached (${failures.join(', ')})`)
     return this.#take(target, route)
+  }
+
+  /** Says how long each of several waits may take. `timeoutMs` counts from the first. */
+  #waitsWithin(timeoutMs: number): () => number {
+    const { clock, connectTimeoutMs } = this.#options
+    let startedAt: number | null = null
+    return () => {
+      const now = clock.now()
+      startedAt ??= now
+      return Math.min(Math.max(timeoutMs - (now - startedAt), 0), connectTimeoutMs)
+    }
   }
 
   #take(target: Target, route: Route | null): Target {
@@ -80,14 +94,13 @@ export class Endpoints {
   /** One that was not tried before, or null. */
   async #reach(
     first: Target | null,
-    timeoutMs: number,
+    nextWaitMs: () => number,
     route: Route | null,
     tried: Set<Target>,
     failures: string[],
   ): Promise<Target | null> {
-    const ms = Math.min(timeoutMs, this.#options.connectTimeoutMs)
     for (let target = first; target !== null; target = this.#pick(tried, route)) {
-      const failure = await target.ready(ms)
+      const failure = await target.ready(nextWaitMs())
       if (failure === null) return target
       failures.push(failure)
       tried.add(target)

@@ -153,7 +153,7 @@ export class Transport {
    * `hasleader` one that is cut off from its cluster.
    */
   async stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>> {
-    const endpoint = await this.#endpoints.acquire(this.settings.connectTimeoutMs)
+    const endpoint = await this.#endpoints.acquire()
     const headers = await this.#session.headers()
     if (this.closed) throw closedError()
     const metadata = metadataOf(headers)
@@ -248,7 +248,7 @@ export class Transport {
 
   async #authenticate(name: string, password: string): Promise<string> {
     const { settings } = this
-    const endpoint = await this.#endpoints.acquire(settings.connectTimeoutMs)
+    const endpoint = await this.#endpoints.acquire()
     const method = METHODS.authenticate
     const message = method.encode({ name, password })
     const timeoutMs = settings.attemptTimeoutMs

@@ -53,6 +53,7 @@ function serversOf(strategy: Strategy, count = 3) {
   const clock = new SeededClock()
   const targets = Array.from({ length: count }, (_, at) => new FakeTarget(`s${at}:1`, clock))
   const endpoints = new Endpoints(targets, {
+    clock,
     connectTimeoutMs: 1_000,
     pick: pickBy(strategy, clock),
     discovery: null,

@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap'
 import { connect, KvorumClient, type ConnectOptions } from '@kvorum/client'
+import { Endpoint } from '#src/endpoint.js'
 import { FakeServer, until } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
 
@@ -51,4 +52,20 @@ t.test('the timeout of a call covers the wait for a token', async t => {
   const late = { code: 'ERR_KV_DEADLINE_EXCEEDED', outcome: 'notApplied', retryable: true }
   t.match(await errors, [late, late])
   t.equal(server.count(PUT), 0)
+})
+
+t.test('servers that do not take the connection share the timeout of a call', async t => {
+  const servers = await Promise.all([1, 2, 3].map(() => FakeServer.start(t)))
+  const clock = new ManualClock()
+  const waits: number[] = []
+  t.capture(Endpoint.prototype, 'ready', async (ms: number) => {
+    waits.push(ms)
+    clock.advance(ms)
+    return 'no connection'
+  })
+  const endpoints = servers.map(({ endpoint }) => endpoint)
+  const db = new KvorumClient({ endpoints, clock, connectTimeoutMs: 200 })
+  t.teardown(() => db.close())
+  await t.rejects(db.get('k', { timeoutMs: 300 }), { code: 'ERR_KV_NOT_CONNECTED' })
+  t.same(waits, [200, 100, 0])
 })

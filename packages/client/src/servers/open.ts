@@ -39,6 +39,7 @@ export function openEndpoints(
   if (own === null) for (const [at, target] of targets.entries()) weigh(target, given[at]!)
   return new Endpoints(targets, {
     connectTimeoutMs: settings.connectTimeoutMs,
+    clock: settings.clock,
     pick: pickBy(strategy, settings.clock),
     discovery:
       discovery === undefined || own !== null
