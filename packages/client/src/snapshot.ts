@@ -1,4 +1,5 @@
 import { METHODS } from './method.js'
+import { openedUnless } from './opening.js'
 import { responsesOf } from './responses.js'
 import type { Transport } from './transport.js'
 
@@ -16,7 +17,7 @@ export async function* snapshotPieces(
 ): AsyncGenerator<SnapshotPiece, void, undefined> {
   const ended = AbortSignal.any(signal === undefined ? [transport.closing] : [signal, transport.closing])
   ended.throwIfAborted()
-  const { stream, fail } = await transport.stream(METHODS.snapshot)
+  const { stream, fail } = await openedUnless(ended, transport.stream(METHODS.snapshot))
   const abort = (): void => stream.cancel()
   ended.addEventListener('abort', abort, { once: true })
   try {

@@ -8,6 +8,7 @@ import { KvorumError, type KvorumErrorCode } from './error.js'
 import { requestKeys, type Keys } from './keys.js'
 import { METHODS } from './method.js'
 import { wholeNumber } from './numbers.js'
+import { openedUnless } from './opening.js'
 import { oneOf, revisionOf } from './operations.js'
 import { checkNames } from './optionNames.js'
 import type { Channel } from './channel.js'
@@ -170,7 +171,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     const { settings } = this.#channel
     const stop = this.#stop.signal
     try {
-      const { stream, fail, renewed } = await this.#channel.stream(METHODS.watch)
+      const { stream, fail, renewed } = await openedUnless(stop, this.#channel.stream(METHODS.watch))
       this.#stream = stream
       try {
         if (stop.aborted) return

@@ -69,3 +69,23 @@ t.test('servers that do not take the connection share the timeout of a call', as
   await t.rejects(db.get('k', { timeoutMs: 300 }), { code: 'ERR_KV_NOT_CONNECTED' })
   t.same(waits, [200, 100, 0])
 })
+
+t.test('a watch ends at once while it waits for a token', async t => {
+  const { server, db } = await withoutToken(t)
+  const controller = new AbortController()
+  const [closed, aborted] = [db.watch('k'), db.watch('k', { signal: controller.signal })]
+  await tokenAsked(server)
+  await ended(closed.close())
+  await t.rejects(closed.started, { code: 'ERR_KV_CLOSED' })
+  controller.abort(new Error('enough'))
+  t.equal(await ended(aborted.batches().next()), controller.signal.reason)
+})
+
+t.test('the signal of a snapshot ends its wait for a token', async t => {
+  const { server, db } = await withoutToken(t)
+  const controller = new AbortController()
+  const piece = db.snapshot({ signal: controller.signal }).next()
+  await tokenAsked(server)
+  controller.abort(new Error('enough'))
+  t.equal(await ended(piece), controller.signal.reason)
+})
