@@ -11,8 +11,6 @@ export interface PendingCall {
   mayHaveEffect: boolean
 }
 
-export const newCall = (): PendingCall => ({ aborted: null, cancel: null, mayHaveEffect: false })
-
 /**
  * A class, not a literal. V8 sees that literals of calls live long, and from then on makes them in the old generation, where
  * each would keep all that belongs to its call alive until the next full collection.

@@ -12,7 +12,7 @@ import { joined, metadataOf, NO_HEADERS, type Headers } from './headers.js'
 import { METHODS, type Method } from './method.js'
 import type { Route } from './servers/route.js'
 import type { AuthOptions, CallOptions, Settings } from './options.js'
-import { newCall, PendingCalls, type PendingCall } from './pendingCalls.js'
+import { PendingCalls, type PendingCall } from './pendingCalls.js'
 import { Convoy } from './pipe/convoy.js'
 import { Ways } from './pipe/way.js'
 import { send, type Attempt } from './send.js'
@@ -61,6 +61,8 @@ export interface OpenStream<Request, Response> {
 export class Transport {
   readonly settings: Settings
   readonly #asides = new PendingCalls(ASIDES_MAX)
+  /** The request for a token, which all calls share. */
+  readonly #signIn = new PendingCalls(1)
   readonly #endpoints: Endpoints
   readonly #session: Session
   readonly #closing = new AbortController()
@@ -76,7 +78,9 @@ export class Transport {
     // Every watch listens.
     setMaxListeners(0, this.#closing.signal)
     this.#endpoints = endpoints
-    this.#session = new Session(auth, (name, password) => this.#authenticate(name, password))
+    this.#session = new Session(auth, (name, password) =>
+      this.#signIn.run(undefined, call => this.#authenticate(name, password, call)),
+    )
   }
 
   get closed(): boolean {
@@ -93,6 +97,7 @@ export class Transport {
     this.#asides.close()
     this.#closing.abort(closedError())
     this.#pending.close()
+    this.#signIn.close()
     this.#ways?.close()
     this.#endpoints.close()
   }
@@ -246,7 +251,7 @@ export class Transport {
     return chosen
   }
 
-  async #authenticate(name: string, password: string): Promise<string> {
+  async #authenticate(name: string, password: string, call: PendingCall): Promise<string> {
     const { settings } = this
     const endpoint = await this.#endpoints.acquire()
     const method = METHODS.authenticate
@@ -255,7 +260,7 @@ export class Transport {
     const headers = NO_HEADERS
     try {
       const attempt = { endpoint, way: null, method, message, headers, timeoutMs, kind: 'read' } as const
-      return (await send(attempt, newCall())).token
+      return (await send(attempt, call)).token
     } catch (error) {
       // Whoever has a password need not know whether anybody asks for it.
       if (isServiceError(error) && error.details === ERRORS.authNotEnabled.text) return ''

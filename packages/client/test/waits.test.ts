@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { connect, KvorumClient, type ConnectOptions } from '@kvorum/client'
 import { Endpoint } from '#src/endpoint.js'
@@ -88,4 +89,17 @@ t.test('the signal of a snapshot ends its wait for a token', async t => {
   await tokenAsked(server)
   controller.abort(new Error('enough'))
   t.equal(await ended(piece), controller.signal.reason)
+})
+
+t.test('closing the client gives up the request for a token', async t => {
+  const { server, db, clock } = await withoutToken(t)
+  server.unary(AUTHENTICATE, () => (server.count(AUTHENTICATE) === 1 ? { token: 'first' } : 'silence'))
+  server.unary('etcdserverpb.Lease/LeaseGrant', () => ({ ID: 7n, TTL: 60 }))
+  server.duplex('etcdserverpb.Lease/LeaseKeepAlive', stream => {
+    stream.emit('error', { code: status.UNAUTHENTICATED, details: 'etcdserver: invalid auth token' })
+  })
+  await db.lease(60)
+  const pass = async (): Promise<void> => clock.advance(1)
+  await until(() => server.count(AUTHENTICATE) === 2, 'the renewals need another token', undefined, pass)
+  t.equal(await ended(db.close()), undefined)
 })
