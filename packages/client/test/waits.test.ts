@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
-import { connect, KvorumClient, type ConnectOptions } from '@kvorum/client'
+import { connect, KvorumClient, KvorumError, type ConnectOptions } from '@kvorum/client'
 import { Endpoint } from '#src/endpoint.js'
 import { FakeServer, until } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
@@ -102,4 +102,16 @@ t.test('closing the client gives up the request for a token', async t => {
   const pass = async (): Promise<void> => clock.advance(1)
   await until(() => server.count(AUTHENTICATE) === 2, 'the renewals need another token', undefined, pass)
   t.equal(await ended(db.close()), undefined)
+})
+
+t.test('the signal of a write ends the pause before it is sent again', async t => {
+  const { server, db, clock } = await start(t, { exactlyOnce: true })
+  server.unary('kvorum.v1.Sessions/Open', () => ({ session: 2n ** 63n + 9n, lease: 5n, ttl: 60 }))
+  server.unary(PUT, () => ({ code: status.UNAVAILABLE, details: 'connection dropped' }))
+  const controller = new AbortController()
+  const put = db.put('k', 'v', { signal: controller.signal })
+  await until(() => server.count(PUT) === 1 && clock.pending === 1, 'it pauses')
+  controller.abort(new KvorumError('ERR_KV_LEASE_LOST', 'the lease has expired'))
+  t.match(await ended(put), { code: 'ERR_KV_LEASE_LOST', outcome: 'unknown' })
+  t.equal(server.count(PUT), 1)
 })

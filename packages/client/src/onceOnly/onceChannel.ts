@@ -120,7 +120,8 @@ class OnceChannel implements Channel {
           const isLast = failures >= retry.attemptsMax || clock.now() + pause >= deadline
           const mayAgain = error.retryable || error.outcome === 'unknown'
           if (!mayAgain || isLast || session.lease.isOver || this.closing.aborted) throw doubt ?? error
-          await sleep(clock, pause)
+          // If it is aborted, the next attempt says so and sends nothing.
+          await sleep(clock, pause, options.signal).catch(() => undefined)
         }
       }
     } finally {
