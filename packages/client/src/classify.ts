@@ -57,6 +57,13 @@ const UNDECIDED_CODES: ReadonlySet<ErrorCode> = new Set(['sessionNotFound'])
 const TOO_LARGE =
   /^(?:(?:grpc: )?received message larger than max|attempted to send message with a size larger)/i
 
+/**
+ * Our gRPC library says this of a response that it does not take, and a server with the same library of a request. The
+ * server's refusal comes with headers; the library's own has none.
+ */
+const isResponseTooLarge = ({ details, metadata }: ServiceError): boolean =>
+  details.startsWith('Received message larger than max') && metadata?.get('content-type').length === 0
+
 /** Another attempt, or another server, may do better. */
 const PASSING: ReadonlySet<number> = new Set([
   Status.UNAVAILABLE,
@@ -83,6 +90,11 @@ const NEVER_SENT = [
 export function classify(error: ServiceError, kind: CallKind): KvorumError {
   const { code: grpcStatus, details } = error
   if (NEVER_SENT.some(text => text.test(details))) return notConnected(details, error)
+  if (isResponseTooLarge(error)) {
+    // Only a call that has succeeded has a response.
+    const outcome = kind === 'read' ? 'notApplied' : 'applied'
+    return new KvorumError(codeOf('responseTooLarge'), details, { grpcStatus, outcome, cause: error })
+  }
   const refusal = TOO_LARGE.test(details) ? 'requestTooLarge' : refusalOf(details)
   const outcome = kind === 'read' ? 'notApplied' : (toldOutcome(error) ?? likelyOutcome(grpcStatus, refusal))
   const passing = (PASSING.has(grpcStatus) && refusal !== 'tooOld') || refusal === 'tooManyRequests'

@@ -109,3 +109,23 @@ t.test('a write that waits to be retried when the client closes was not applied'
   await db.close()
   t.match(await put, { code: 'ERR_KV_CLOSED', outcome: 'notApplied' })
 })
+
+t.test('a write whose response is larger than the client takes was applied', async t => {
+  const { server, db } = await start(t, { channelOptions: { 'grpc.max_receive_message_length': 1_000 } })
+  const kv = { key: Buffer.from('k'), value: Buffer.alloc(2_000) }
+  server.unary(PUT, () => ({ prev_kv: kv }))
+  server.unary('etcdserverpb.KV/Range', () => ({ kvs: [kv] }))
+  const tooLarge = { code: 'ERR_KV_RESPONSE_TOO_LARGE', retryable: false }
+  await t.rejects(db.put('k', 'v', { prevKv: true }), { outcome: 'applied', ...tooLarge })
+  t.equal(server.count(PUT), 1)
+  await t.rejects(db.get('k'), { outcome: 'notApplied', ...tooLarge })
+})
+
+t.test('a server that refuses a request in the same words has not applied it', async t => {
+  const { db } = await start(t)
+  await t.rejects(db.put('k', Buffer.alloc(5 * 2 ** 20)), {
+    code: 'ERR_KV_REQUEST_TOO_LARGE',
+    message: /^Received message larger than max/,
+    outcome: 'notApplied',
+  })
+})
