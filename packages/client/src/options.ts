@@ -88,7 +88,7 @@ export interface ConnectOptions {
   readonly inFlightMax?: number
   /**
    * Send concurrent calls over one shared stream per kvorum server, which reduces overhead on both sides. Default:
-   * true.
+   * true. It is off if `channelOptions` limits messages to less than 1 MiB.
    */
   readonly pipelining?: boolean
   /** Replaces the source of time and randomness, for tests. Default: `systemClock`. */
@@ -150,11 +150,19 @@ export function settingsOf(options: AnyConnectOptions): Settings {
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? 2_000),
     retry: retryOf(RETRY_DEFAULT, options.retry),
     inFlightMax: positive('inFlightMax', options.inFlightMax ?? LIMITS.pendingRequestsMax / 2),
-    pipelining: options.pipelining ?? true,
+    pipelining: (options.pipelining ?? true) && takesSharedMessages(options.channelOptions),
     clock: options.clock ?? systemClock,
     logger: options.logger ?? SILENT,
   }
 }
+
+/** Many calls share one message of a pipelined stream. One that is over a limit would end the stream, and fail them all. */
+const SHARED_MESSAGE_BYTES_MAX = 1024 * 1024
+
+const takesSharedMessages = (options: ChannelOptions | undefined): boolean =>
+  [options?.['grpc.max_receive_message_length'], options?.['grpc.max_send_message_length']].every(
+    (bytes = -1) => bytes === -1 || bytes >= SHARED_MESSAGE_BYTES_MAX,
+  )
 
 function checkAuth(auth: AuthOptions): void {
   checkNames('auth', auth)

@@ -1,6 +1,7 @@
 import { codec, pb, type Init } from '@kvorum/protocol'
 import t, { type Test } from 'tap'
 import { connect, KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/client'
+import { Way } from '#src/pipe/way.js'
 import { FakeServer, until, type FakeStream } from './fakeServer.js'
 
 const PIPE = 'kvorum.v1.Pipe/Open'
@@ -326,3 +327,14 @@ t.test('giving up a call while the server is going does not lose the answers to 
   stream.end()
   await t.resolves(other)
 })
+
+for (const limit of ['grpc.max_receive_message_length', 'grpc.max_send_message_length'])
+  t.test(`calls go by themselves if ${limit} is too low for a shared message`, async t => {
+    const server = await FakeServer.start(t)
+    const asked = t.capture(Way.prototype, 'pipeFor', () => null)
+    await (await clientOf(t, [server], { channelOptions: { [limit]: 1_000 } })).put('k', 'v')
+    t.equal(asked().length, 0)
+    for (const bytes of [-1, 4 * 2 ** 20])
+      await (await clientOf(t, [server], { channelOptions: { [limit]: bytes } })).put('k', 'v')
+    t.equal(asked().length, 2)
+  })
