@@ -34,11 +34,14 @@ export class ServiceBalancer {
     this.#options = options
   }
 
-  /** Resolves once the server list has been loaded, even if it is empty. */
+  /**
+   * Resolves once the server list has been loaded, even if it is empty. Waits while the cluster is unreachable, and
+   * rejects if waiting cannot help, such as when the user may not read the list.
+   */
   static async open(db: Keyspace, options: ServiceBalancerOptions): Promise<ServiceBalancer> {
     const balancer = new ServiceBalancer(db, options)
-    await new Promise<void>(known => {
-      balancer.#ended = balancer.#follow(known)
+    await new Promise<void>((known, refused) => {
+      balancer.#ended = balancer.#follow(known, refused)
     })
     return balancer
   }
@@ -87,17 +90,20 @@ export class ServiceBalancer {
     return [...all.filter(each => !isAvoided(each)), ...all.filter(isAvoided)]
   }
 
-  async #follow(known: () => void): Promise<void> {
+  async #follow(known: () => void, refused: (error: unknown) => void): Promise<void> {
     const { signal } = this.#closing
+    let isOpen = false
     while (!signal.aborted) {
       try {
         for await (const instances of this.#db.instances(this.#options.service, { signal })) {
           this.#know(instances)
+          isOpen = true
           known()
         }
         return known()
       } catch (error) {
         if (signal.aborted || (error instanceof KvorumError && error.code === 'ERR_KV_CLOSED')) return known()
+        if (!isOpen && !(error instanceof KvorumError && error.retryable)) return refused(error)
         this.#options.problem?.(error)
         await sleep(this.#db.clock, AGAIN_MS, signal).catch(() => undefined)
       }

@@ -1,3 +1,4 @@
+import { KvorumError } from 'kvorum'
 import { simulate } from 'kvorum/testing'
 import t from 'tap'
 import { ServiceBalancer } from '#src/serviceBalancer.js'
@@ -63,5 +64,20 @@ t.test('without the cluster, the servers that were known go on being used', asyn
       /none has no servers/,
     )
     await none.close()
+  })
+})
+
+t.test('opening fails if the server list is refused, and waits if the cluster is only away', async t => {
+  await simulate({ seed: 3 }, async ({ db, connect, clock, faults }) => {
+    const stranger = connect()
+    t.capture(stranger, 'instances', () => {
+      throw new KvorumError('ERR_KV_PERMISSION_DENIED', 'etcdserver: permission denied')
+    })
+    const refused = ServiceBalancer.open(stranger, { service: 'billing' })
+    await t.rejects(Promise.race([refused, clock.sleep(60_000)]), { code: 'ERR_KV_PERMISSION_DENIED' })
+    for (const node of faults.nodes) faults.crash(node)
+    clock.timer(60_000, () => faults.heal())
+    await using balancer = await ServiceBalancer.open(db, { service: 'billing' })
+    t.same(balancer.instances, [])
   })
 })
