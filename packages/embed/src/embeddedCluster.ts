@@ -24,6 +24,7 @@ export class EmbeddedCluster {
   readonly #starts: readonly (() => Promise<EmbeddedNode>)[]
   readonly #temporary: string | null
   readonly #restarts = new Set<Promise<EmbeddedNode>>()
+  #isDiscarded = false
 
   /** @internal */
   constructor(
@@ -43,7 +44,7 @@ export class EmbeddedCluster {
 
   /**
    * Restarts the node at index `at` with its existing data, closing it first if it is running. Resolves with a new
-   * node, which has a new `db`.
+   * node, which has a new `db`. Rejects with ERR_KV_CLOSED if the cluster's temporary directory is deleted by `close`.
    */
   restart(at: number): Promise<EmbeddedNode> {
     const restart = this.#restart(at)
@@ -54,6 +55,7 @@ export class EmbeddedCluster {
   async #restart(at: number): Promise<EmbeddedNode> {
     const start = this.#starts[at]
     if (start === undefined) throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `there is no node ${at}`)
+    if (this.#isDiscarded) throw new KvorumError('ERR_KV_CLOSED', 'the cluster is closed')
     await this.nodes[at]!.close()
     const node = await start()
     this.nodes[at] = node
@@ -62,6 +64,7 @@ export class EmbeddedCluster {
 
   /** Closes all nodes, and deletes the directory if it is temporary. */
   async close(): Promise<void> {
+    this.#isDiscarded = this.#temporary !== null
     // A node that is being restarted is not among the nodes yet.
     if (this.#restarts.size > 0) await Promise.allSettled(this.#restarts)
     await Promise.all(this.nodes.map(node => node.close()))

@@ -140,3 +140,10 @@ t.test('an IPv6 address of a node works as an endpoint', { skip: !hasIpv6 }, asy
   await using outside = await connect({ endpoints: node.addresses })
   t.equal(await outside.get('k'), null)
 })
+
+t.test('a cluster whose data has been deleted starts no node again', async t => {
+  const cluster = await startCluster({ nodes: 1 })
+  t.teardown(() => cluster.close())
+  await cluster.close()
+  await t.rejects(cluster.restart(0), { code: 'ERR_KV_CLOSED' })
+})
