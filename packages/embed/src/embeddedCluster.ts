@@ -23,7 +23,8 @@ export class EmbeddedCluster {
   readonly nodes: EmbeddedNode[]
   readonly #starts: readonly (() => Promise<EmbeddedNode>)[]
   readonly #temporary: string | null
-  readonly #restarts = new Set<Promise<EmbeddedNode>>()
+  /** The latest restart of each node. */
+  readonly #restarts = new Map<number, Promise<EmbeddedNode>>()
   #isDiscarded = false
 
   /** @internal */
@@ -48,14 +49,16 @@ export class EmbeddedCluster {
    */
   restart(at: number): Promise<EmbeddedNode> {
     const restart = this.#restart(at)
-    this.#restarts.add(restart)
-    return restart.finally(() => this.#restarts.delete(restart))
+    this.#restarts.set(at, restart)
+    return restart
   }
 
   async #restart(at: number): Promise<EmbeddedNode> {
     const start = this.#starts[at]
     if (start === undefined) throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `there is no node ${at}`)
     if (this.#isDiscarded) throw new KvorumError('ERR_KV_CLOSED', 'the cluster is closed')
+    const earlier = this.#restarts.get(at)
+    if (earlier !== undefined) await Promise.allSettled([earlier])
     await this.nodes[at]!.close()
     const node = await start()
     this.nodes[at] = node
@@ -66,7 +69,7 @@ export class EmbeddedCluster {
   async close(): Promise<void> {
     this.#isDiscarded = this.#temporary !== null
     // A node that is being restarted is not among the nodes yet.
-    if (this.#restarts.size > 0) await Promise.allSettled(this.#restarts)
+    if (this.#restarts.size > 0) await Promise.allSettled(this.#restarts.values())
     await Promise.all(this.nodes.map(node => node.close()))
     if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
   }

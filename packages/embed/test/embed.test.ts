@@ -147,3 +147,11 @@ t.test('a cluster whose data has been deleted starts no node again', async t => 
   await cluster.close()
   await t.rejects(cluster.restart(0), { code: 'ERR_KV_CLOSED' })
 })
+
+t.test('two restarts of one node take turns', async t => {
+  await using cluster = await startCluster({ nodes: 1 })
+  await cluster.db.put('k', 'v', { timeoutMs: 60_000 })
+  const [, last] = await Promise.all([cluster.restart(0), cluster.restart(0)])
+  t.equal(cluster.nodes[0], last)
+  t.equal((await cluster.db.get('k', { timeoutMs: 60_000 }))?.text(), 'v')
+})
