@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { run } from '#src/run.js'
 import { hasSecret, openHistory } from '#src/shell/history.js'
+import type { Prompt, Typed } from '#src/shell/prompt.js'
 import { quoteWord, splitLine } from '#src/shell/words.js'
 import { pair, record } from './fakes.js'
 
@@ -144,4 +145,27 @@ t.test('a flag of the shell overrides the environment, also with its default val
     connects.map(({ auth, tls }) => [auth, tls]),
     [[null, null]],
   )
+})
+
+/** The requests that are sent for these lines at the prompt; ^C and ^D stand for those keys. */
+async function requestsAfter(text: string): Promise<string[]> {
+  const keys: Readonly<Record<string, Typed>> = { '^C': { kind: 'interrupted' }, '^D': { kind: 'ended' } }
+  const typed = text.split('\n').map((line): Typed => keys[line] ?? { kind: 'line', line })
+  const prompt: Prompt = async () => typed.shift() ?? { kind: 'ended' }
+  const { io, calls } = record({ answers: { 'etcdserverpb.KV/Txn': new Error('denied') } })
+  await run({ ...io, prompt }, ['shell', '--history='])
+  return calls.map(({ name }) => name.replace('etcdserverpb.KV/', ''))
+}
+
+t.test('at the prompt, the input of a command that failed is ignored up to Ctrl-C or Ctrl-D', async t => {
+  const branches = '\n\nput k then\n\ndel k\n\n'
+  for (const [text, requests] of [
+    [`txn\nmod("k") >> "0"${branches}^C\nget k`, ['Range']],
+    [`txn --wrong\nmod("k") > "0"${branches}^D\nget k`, ['Range']],
+    ['import\nbroken\ndel k\n^D\nget k', ['Range']],
+    [`txn\nmod("k") > "0"${branches}get k`, ['Txn', 'Range']],
+    ['import\n{"key":"k","value":""}\n^D\nget k', ['Txn', 'Range']],
+    ['import\n^C\nget k', ['Range']],
+  ] as const)
+    t.strictSame(await requestsAfter(text), requests, JSON.stringify(text))
 })

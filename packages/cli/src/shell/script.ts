@@ -1,7 +1,6 @@
-import { BAD_INPUT, DONE, FAILED, STOPPED } from '../exitStatus.js'
+import { DONE, FAILED, STOPPED } from '../exitStatus.js'
 import type { Io } from '../io.js'
-import { flagsLast } from '../leadingFlags.js'
-import { execute, withoutProgram, type Shell } from './session.js'
+import { execute, leavesInput, type Shell } from './session.js'
 import { splitLine } from './words.js'
 
 /** Runs the lines of a file or a pipe. Goes on after a failure, unless told otherwise; the status is that of the first one. */
@@ -69,13 +68,6 @@ async function runLine(shell: Shell, io: Io, words: readonly string[]): Promise<
   const status = await execute(shell, { ...io, interruption }, words)
   over.abort()
   return { status, isStopped: signals.some(({ aborted }) => aborted) }
-}
-
-/** Run as commands, the rest of a transaction would carry out both of its branches. */
-function leavesInput(words: readonly string[], status: number, hasRead: boolean): boolean {
-  if (status === DONE) return false
-  const [name] = flagsLast(withoutProgram(words), 1)
-  return name === 'import' || (name === 'txn' && (status === BAD_INPUT || !hasRead))
 }
 
 function refuse(io: Io, reason: string): number {

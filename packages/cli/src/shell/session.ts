@@ -1,13 +1,14 @@
 import { asNodeTells } from '../byteText.js'
 import type { Command } from '../command.js'
 import { completionTimeout, connectionFor } from '../completion/connection.js'
-import { DONE, FAILED } from '../exitStatus.js'
+import { BAD_INPUT, DONE, FAILED, STOPPED } from '../exitStatus.js'
 import type { Io } from '../io.js'
+import { flagsLast } from '../leadingFlags.js'
 import { completeLine } from './complete.js'
 import type { Connections } from './connections.js'
 import type { History } from './history.js'
 import { runInterruptibly } from './interactive.js'
-import type { Prompt } from './prompt.js'
+import type { Prompt, Typed } from './prompt.js'
 import { splitLine } from './words.js'
 
 export interface Shell {
@@ -22,8 +23,9 @@ export interface Shell {
 const LEAVING = new Set(['exit', 'quit'])
 const PROMPT = 'kvorum> '
 const MORE = '> '
+const IGNORED = 'ignored> '
 
-export const withoutProgram = (line: readonly string[]): readonly string[] =>
+const withoutProgram = (line: readonly string[]): readonly string[] =>
   line[0] === 'kvorum' ? line.slice(1) : line
 
 /** One command; null: the shell is to be left. Never rejects. */
@@ -42,6 +44,13 @@ export async function execute(shell: Shell, io: Io, line: readonly string[]): Pr
     return failure?.status ?? DONE
   }
   return shell.run(io, argv)
+}
+
+/** Run as commands, the rest of a transaction would carry out both of its branches. */
+export function leavesInput(words: readonly string[], status: number, hasRead: boolean): boolean {
+  if (status === DONE) return false
+  const [name] = flagsLast(withoutProgram(words), 1)
+  return name === 'import' || (name === 'txn' && (status === BAD_INPUT || !hasRead))
 }
 
 /** At a terminal. Ends with Ctrl-D. */
@@ -73,11 +82,7 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
     if (split.kind !== 'words') continue
     const words = split.words.map(({ text }) => text)
     history.add(line, words)
-    const status = await runInterruptibly(io, connections, prompt, async own => {
-      const ended = await execute(shell, own, words)
-      return ended ?? LEFT
-    })
-    if (status === LEFT) return DONE
+    if ((await runTyped(shell, prompt, words)) === LEFT) return DONE
   }
   io.say('')
   return DONE
@@ -85,3 +90,31 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
 
 /** No process ends with it. */
 const LEFT = -1
+
+async function runTyped(shell: Shell, prompt: Prompt, words: readonly string[]): Promise<number> {
+  const { io, connections } = shell
+  const read = new Set<Typed['kind']>()
+  const noting: Prompt = async question => {
+    const typed = await prompt(question)
+    read.add(typed.kind)
+    return typed
+  }
+  const status = await runInterruptibly(io, connections, noting, async own => {
+    const ended = await execute(shell, own, words)
+    return ended ?? LEFT
+  })
+  const isInputOver = status === STOPPED || read.has('ended')
+  if (!isInputOver && leavesInput(words, status, read.has('line'))) await ignoreInput(io, prompt)
+  return status
+}
+
+/** A paste may arrive in pieces, so only the user can tell where it ends. */
+async function ignoreInput(io: Io, prompt: Prompt): Promise<void> {
+  io.say(
+    'The next lines are ignored, because they may be the input of that command. Press Ctrl-C to continue.',
+  )
+  let typed: Typed
+  do typed = await prompt({ prompt: IGNORED, history: [], complete: async line => [[], line] })
+  while (typed.kind === 'line')
+  io.say('')
+}
