@@ -99,11 +99,13 @@ export function defineClientCommand<Table extends FlagTable, Prepared>(
   // The command's own come first in its help.
   const flags = { ...spec.flags, ...GLOBALS, ...spec.flags }
   const formats = spec.formats ?? ['simple', 'json', 'fields', 'protobuf']
+  // A format that is set for all commands is not meant for one that has no choice.
+  const inherited = WITH_VARIABLES.filter(name => name !== 'write-out' || formats.length > 1)
   return defineCommand({
     ...spec,
     flags,
     prepare: (written, env) => {
-      const args = withVariables(flags, WITH_VARIABLES, written, env)
+      const args = withVariables(flags, inherited, written, env)
       if (!args.ok) return args
       const globals = args.value.flags as GlobalValues
       const format = globals['write-out']

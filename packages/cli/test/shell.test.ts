@@ -169,3 +169,12 @@ t.test('at the prompt, the input of a command that failed is ignored up to Ctrl-
   ] as const)
     t.strictSame(await requestsAfter(text), requests, JSON.stringify(text))
 })
+
+t.test('a command with only one output format ignores the format of the shell', async t => {
+  const answers = { 'etcdserverpb.KV/Range': { kvs: [pair('k', 'v')], count: '1' } }
+  const { io, out } = record({ answers, input: 'export' })
+  t.equal(await run(io, ['shell', '-w', 'json']), 0)
+  t.equal(out(), '{"key":"k","value":"v"}\n')
+  t.equal(await run(record({ env: { ETCDCTL_WRITE_OUT: 'json' } }).io, ['export']), 0, 'and of a variable')
+  t.equal(await run(record().io, ['export', '-w', 'json']), 4, 'but not its own flag')
+})
