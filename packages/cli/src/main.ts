@@ -15,13 +15,23 @@ import { readSecret } from './terminal.js'
 
 let closedOutputError: string | null = null
 
-// A reader that has seen enough (`| head`) closes the pipe; that is no failure of ours.
-process.stdout.on('error', error => {
-  if ((error as NodeJS.ErrnoException).code !== 'EPIPE') throw error
-  if (closedOutputError === null) process.exit()
-  io.say(closedOutputError)
+function outputFailed(error: NodeJS.ErrnoException): never {
+  const line =
+    error.code === 'EPIPE' ? closedOutputError : `Error: cannot write to standard output: ${error.message}`
+  // A reader that has seen enough (`| head`) closes the pipe; that is no failure of ours.
+  if (line === null) process.exit()
+  io.say(line)
   process.exit(FAILED)
-})
+}
+
+process.stdout.on('error', outputFailed)
+
+function write(output: string | Uint8Array): void {
+  process.stdout.write(output)
+  const error: NodeJS.ErrnoException | null = process.stdout.errored
+  // The event comes later, when the command may already have reported success.
+  if (error !== null && error.code !== 'EPIPE') outputFailed(error)
+}
 
 // Nobody hears what went wrong; that is no reason to go wrong.
 process.stderr.on('error', () => undefined)
@@ -87,7 +97,7 @@ let ownPrompt: Prompt | null = null
 
 const io: Io = {
   env: environment(),
-  write: output => void process.stdout.write(output),
+  write,
   say: line => void process.stderr.write(`${line}\n`),
   failOnClosedOutput: line => void (closedOutputError = line),
   readInput,
