@@ -1,4 +1,4 @@
-import { fstatSync } from 'node:fs'
+import { fstatSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { calledAs, versionAsCalled } from './calledAs.js'
 import { givenArguments } from './commandLine.js'
@@ -26,7 +26,16 @@ function outputFailed(error: NodeJS.ErrnoException): never {
 
 process.stdout.on('error', outputFailed)
 
-function write(output: string | Uint8Array): void {
+/** When the disk fills up, process.stdout drops the part of a write that does not fit, and reports nothing. */
+function writeToFile(output: string | Uint8Array): void {
+  try {
+    writeFileSync(1, output)
+  } catch (error) {
+    outputFailed(error as Error)
+  }
+}
+
+function writeToStream(output: string | Uint8Array): void {
   process.stdout.write(output)
   const error: NodeJS.ErrnoException | null = process.stdout.errored
   // The event comes later, when the command may already have reported success.
@@ -97,7 +106,7 @@ let ownPrompt: Prompt | null = null
 
 const io: Io = {
   env: environment(),
-  write,
+  write: isFile(1) ? writeToFile : writeToStream,
   say: line => void process.stderr.write(`${line}\n`),
   failOnClosedOutput: line => void (closedOutputError = line),
   readInput,

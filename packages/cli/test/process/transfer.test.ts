@@ -25,3 +25,10 @@ t.test('output that cannot be written is an error without a stack trace', { skip
   t.equal(status, 1)
   t.match(stderr, /^Error: cannot write to standard output: ENOSPC[^\n]*\n$/)
 })
+
+t.test('an export fails if the file takes only a part of its last line', async t => {
+  await kvorum([ENDPOINTS, 'put', 'cut', 'v'.repeat(5000)])
+  const { status, stderr } = inShell('ulimit -f 1; "$@" > cut.jsonl', 'export', 'cut')
+  t.equal(status, 1)
+  t.match(stderr, /^Error: cannot write to standard output: EFBIG[^\n]*\n$/)
+})
