@@ -4,6 +4,7 @@ import { defineClientCommand, type Command } from '../command.js'
 import type { Connection } from '../connection.js'
 import { BAD_INPUT, DONE } from '../exitStatus.js'
 import type { GlobalValues } from '../globals.js'
+import { inParts } from '../inParts.js'
 import type { Io } from '../io.js'
 import { keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
 import { pairLine, parsePairLine, type Pair } from '../lines/pairLine.js'
@@ -103,9 +104,10 @@ class Writer {
   }
 
   async flush(): Promise<void> {
-    if (this.#operations.length === 0) return
-    await this.#connection.call('etcdserverpb.KV/Txn', { success: this.#operations })
-    this.written += this.#operations.length
+    await inParts(this.#operations, async success => {
+      await this.#connection.call('etcdserverpb.KV/Txn', { success })
+      this.written += success.length
+    })
     this.#operations = []
     this.#keys.clear()
     this.#bytes = 0

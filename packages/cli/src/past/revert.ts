@@ -1,6 +1,7 @@
 import { KvorumError } from '@kvorum/client'
 import { pb, type Init } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
+import { inParts } from '../inParts.js'
 import type { Difference } from './differences.js'
 
 const TXN_KEYS = 100
@@ -33,7 +34,11 @@ export class Reverter {
     const group = this.#waiting
     this.#waiting = []
     this.#bytes = 0
-    if (group.length === 0 || (await this.#write(group))) return
+    await inParts(group, part => this.#writeUnchanged(part))
+  }
+
+  async #writeUnchanged(group: readonly Difference[]): Promise<void> {
+    if (await this.#write(group)) return
     // Somebody has changed one of them: the others are not to suffer for it.
     if (group.length === 1) this.changedMeanwhile.push(group[0]!.key)
     else for (const each of group) if (!(await this.#write([each]))) this.changedMeanwhile.push(each.key)

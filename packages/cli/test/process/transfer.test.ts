@@ -6,7 +6,7 @@ import { cleanEnvironment, KVORUM, kvorum } from './program.js'
 
 t.setTimeout(180_000)
 
-const cluster = await Cluster.start(t, { nodes: 1 })
+const cluster = await Cluster.start(t, { nodes: 1, flags: ['--max-txn-ops=8', '--max-request-bytes=100000'] })
 const ENDPOINTS = `--endpoints=${cluster.endpoints.join()}`
 
 /** `script` runs the command as "$@". */
@@ -31,4 +31,21 @@ t.test('an export fails if the file takes only a part of its last line', async t
   const { status, stderr } = inShell('ulimit -f 1; "$@" > cut.jsonl', 'export', 'cut')
   t.equal(status, 1)
   t.match(stderr, /^Error: cannot write to standard output: EFBIG[^\n]*\n$/)
+})
+
+const linesOf = (prefix: string, count: number, value: string): string =>
+  Array.from({ length: count }, (_, i) => `${JSON.stringify({ key: `${prefix}${100 + i}`, value })}\n`).join(
+    '',
+  )
+
+t.test('import and revert keep within the limits of the server', async t => {
+  const input = linesOf('limits/large', 6, 'v'.repeat(60_000)) + linesOf('limits/small', 30, 'v')
+  t.match(await kvorum([ENDPOINTS, 'import'], { input }), { status: 0, stderr: 'Imported 36 keys.' })
+  const deleted = await kvorum([ENDPOINTS, 'del', '--prefix', 'limits/', '-w', 'json'])
+  const { header } = JSON.parse(deleted.stdout) as { header: { revision: number } }
+  const reverted = await kvorum([ENDPOINTS, 'revert', '--prefix', 'limits/', `--to=${header.revision - 1}`])
+  t.match(reverted, { status: 0, stderr: 'Reverted 36 keys' })
+  t.ok((await kvorum([ENDPOINTS, 'export', '--prefix', 'limits/'])).stdout === input)
+  const tooLarge = await kvorum([ENDPOINTS, 'import'], { input: linesOf('too', 1, 'v'.repeat(200_000)) })
+  t.match(tooLarge, { status: 1, stderr: /too large/ })
 })

@@ -1,0 +1,21 @@
+import { KvorumError } from '@kvorum/client'
+
+const isTooLarge = (error: unknown): boolean =>
+  error instanceof KvorumError && ['ERR_KV_TOO_MANY_OPS', 'ERR_KV_REQUEST_TOO_LARGE'].includes(error.code)
+
+/** Writes the items in order: all at once, or in smaller parts if the server's limits are too low for that. */
+export async function inParts<Item>(
+  items: readonly Item[],
+  write: (part: readonly Item[]) => Promise<void>,
+): Promise<void> {
+  for (let [done, most] = [0, items.length]; done < items.length;) {
+    const part = items.slice(done, done + most)
+    try {
+      await write(part)
+      done += part.length
+    } catch (error) {
+      if (part.length === 1 || !isTooLarge(error)) throw error
+      most = Math.ceil(part.length / 2)
+    }
+  }
+}
