@@ -86,7 +86,8 @@ const isOverBound = (error: unknown, { responseBytesMax: max }: ConnectOptions):
   error.message.endsWith(`vs ${max})`)
 
 const tooLarge = ({ responseBytesMax }: ConnectOptions): Error =>
-  new Error(
+  new KvorumError(
+    'ERR_KV_RESPONSE_TOO_LARGE',
     `the answer is larger than --max-recv-bytes=${responseBytesMax}; if this was a write, it was still applied`,
   )
 

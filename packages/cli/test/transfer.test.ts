@@ -25,9 +25,7 @@ t.test('export prints a line of JSON for each key', async t => {
   const { out, err, calls } = await play(['export'], { answers })
   t.equal(out, '{"key":"k","value":"line\\nbreak \\"ä\\""}\n{"key":{"base64":"/w=="},"value":"\\u0000"}\n')
   t.equal(err, 'Exported 2 keys.')
-  t.match(calls, [
-    { name: RANGE, request: { key: Buffer.alloc(1), range_end: Buffer.alloc(1), limit: 1000 } },
-  ])
+  t.match(calls, [{ name: RANGE, request: { key: Buffer.alloc(1), range_end: Buffer.alloc(1), limit: 10 } }])
   const some = await play(['export', '--prefix', 'k'], { answers })
   t.match(some.calls, [{ request: { key: Buffer.from('k'), range_end: Buffer.from('l') } }])
 })

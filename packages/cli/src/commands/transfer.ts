@@ -10,7 +10,7 @@ import { keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
 import { pairLine, parsePairLine, type Pair } from '../lines/pairLine.js'
 import { startProgress, type Done } from '../progress.js'
 import { withConnection } from '../session.js'
-import { pagesOf } from '../past/differences.js'
+import { pagesOf } from '../pages.js'
 import { accepted } from '../parsed.js'
 
 const ZERO = Uint8Array.of(0)

@@ -1,27 +1,8 @@
-import { compareBytes, concatBytes } from '@kvorum/model'
+import { compareBytes } from '@kvorum/model'
 import type { pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import type { RequestedRange } from '../keyRange.js'
-
-const PAGE_KEYS = 1000
-const ZERO = Uint8Array.of(0)
-
-/** The keys of a range in their order, a page at a time, all as of one revision; 0: the newest. */
-export async function* pagesOf(
-  connection: Connection,
-  { key, range_end }: RequestedRange,
-  asOf = 0,
-): AsyncGenerator<pb.RangeResponse, void, undefined> {
-  const isOne = range_end.length === 0
-  for (let [from, revision] = [key, asOf]; ;) {
-    const request = { key: from, range_end, revision, limit: PAGE_KEYS }
-    const page = await connection.call('etcdserverpb.KV/Range', request)
-    yield page
-    if (!page.more || isOne) return
-    revision ||= page.header?.revision ?? 0
-    from = concatBytes(page.kvs.at(-1)!.key, ZERO)
-  }
-}
+import { pagesOf } from '../pages.js'
 
 /** A key that is not the same at two revisions; null: it was not there. */
 export interface Difference {

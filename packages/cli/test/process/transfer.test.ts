@@ -49,3 +49,16 @@ t.test('import and revert keep within the limits of the server', async t => {
   const tooLarge = await kvorum([ENDPOINTS, 'import'], { input: linesOf('too', 1, 'v'.repeat(200_000)) })
   t.match(tooLarge, { status: 1, stderr: /too large/ })
 })
+
+t.test('export keeps within --max-recv-bytes', async t => {
+  const input = linesOf('pages', 12, 'v'.repeat(10_000))
+  await kvorum([ENDPOINTS, 'import'], { input })
+  const { stdout, stderr } = await kvorum([
+    ENDPOINTS,
+    'export',
+    '--prefix',
+    'pages',
+    '--max-recv-bytes=50000',
+  ])
+  t.ok(stdout === input, stderr)
+})
