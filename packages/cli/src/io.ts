@@ -30,6 +30,8 @@ export interface Io {
   readonly env: Environment
   /** To standard output, as it is. */
   write(output: string | Uint8Array): void
+  /** Resolves when standard output has room for more. Absent where it always has. */
+  drained?(): Promise<void>
   /** From now on, a closed standard output is a failure, reported with this line. Absent where it cannot close. */
   failOnClosedOutput?(line: string): void
   /** To standard error; a line for people. */

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { fstatSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { calledAs, versionAsCalled } from './calledAs.js'
@@ -40,6 +41,10 @@ function writeToStream(output: string | Uint8Array): void {
   const error: NodeJS.ErrnoException | null = process.stdout.errored
   // The event comes later, when the command may already have reported success.
   if (error !== null && error.code !== 'EPIPE') outputFailed(error)
+}
+
+async function drained(): Promise<void> {
+  if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain')
 }
 
 // Nobody hears what went wrong; that is no reason to go wrong.
@@ -107,6 +112,7 @@ let ownPrompt: Prompt | null = null
 const io: Io = {
   env: environment(),
   write: isFile(1) ? writeToFile : writeToStream,
+  drained,
   say: line => void process.stderr.write(`${line}\n`),
   failOnClosedOutput: line => void (closedOutputError = line),
   readInput,

@@ -88,3 +88,16 @@ t.test('base64 is checked at any length', async t => {
   for (const text of ['', 'AA', 'AA==', 'AAA', 'AAA=']) t.equal(await statusOf(text), 0, text)
   for (const text of ['A', '=', 'AA=', 'A===', 'AAAA==', 'A=AA']) t.equal(await statusOf(text), 3, text)
 })
+
+t.test('export waits for a slow reader, and never prints much at once', async t => {
+  const kvs = Array.from({ length: 8 }, (_, i) => pair(`k${i}`, 'v'.repeat(100_000)))
+  let [waiting, most, total] = [0, 0, 0]
+  const write = ({ length }: string | Uint8Array): void => {
+    total += length
+    most = Math.max(most, (waiting += length))
+  }
+  const drained = async (): Promise<void> => void (waiting = 0)
+  t.equal(await run({ ...record({ answers: { [RANGE]: { kvs } } }).io, write, drained }, ['export']), 0)
+  t.equal(total, 8 * 100_024)
+  t.ok(most < 200_000, `${most} bytes waited`)
+})

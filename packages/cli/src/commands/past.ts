@@ -2,6 +2,7 @@ import { defineClientCommand, type Command } from '../command.js'
 import { DONE, FAILED } from '../exitStatus.js'
 import { toggle } from '../flag.js'
 import { quote } from '../format/quote.js'
+import type { Io } from '../io.js'
 import { ESCAPED_FLAG, givenBytes, keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
 import { pairLine } from '../lines/pairLine.js'
 import { accepted, rejected } from '../parsed.js'
@@ -80,12 +81,17 @@ const diff = defineClientCommand<typeof DIFF_FLAGS, Compared>({
         await revisionOf(connection, to, range.key),
       ]
       for await (const difference of differences(connection, range, older, newer, sameValue))
-        io.write(linesOf(difference))
+        await print(io, difference)
     }),
 })
 
 const linesOf = ({ before, after }: Difference): string =>
   (before === null ? '' : `- ${pairLine(before)}\n`) + (after === null ? '' : `+ ${pairLine(after)}\n`)
+
+async function print(io: Io, difference: Difference): Promise<void> {
+  io.write(linesOf(difference))
+  await io.drained?.()
+}
 
 const REVERT_FLAGS = {
   ...RANGE_FLAGS,
@@ -121,7 +127,7 @@ const revert = defineClientCommand<typeof REVERT_FLAGS, Reverted>({
       const to = await revisionOf(connection, when, range.key)
       const reverter = new Reverter(connection)
       for await (const difference of differences(connection, range, to, 0, sameValueAndLease)) {
-        if (isTrial) io.write(linesOf({ ...difference, before: difference.after, after: difference.before }))
+        if (isTrial) await print(io, { ...difference, before: difference.after, after: difference.before })
         else await reverter.take(difference)
       }
       if (isTrial) return DONE

@@ -31,7 +31,7 @@ const exporting = defineClientCommand<typeof RANGE_FLAGS, RequestedRange>({
     telling(io, globals, { beside: true }, async (connection, tell) => {
       let [count, total] = [0, 0]
       for await (const page of pagesOf(connection, range)) {
-        io.write(page.kvs.map(kv => `${pairLine(kv)}\n`).join(''))
+        await printPairs(io, page.kvs)
         count += page.kvs.length
         total ||= page.count
         tell({ amount: count, share: count / Math.max(total, 1) })
@@ -40,6 +40,18 @@ const exporting = defineClientCommand<typeof RANGE_FLAGS, RequestedRange>({
       io.say(`Exported ${count} ${count === 1 ? 'key' : 'keys'}.`)
     }),
 })
+
+const PRINT_CHARACTERS = 64 * 1024
+
+/** Waits for a slow reader: what it has not taken yet stays in memory. */
+async function printPairs(io: Io, kvs: readonly pb.KeyValue[]): Promise<void> {
+  for (let at = 0; at < kvs.length;) {
+    let text = ''
+    while (at < kvs.length && text.length < PRINT_CHARACTERS) text += `${pairLine(kvs[at++]!)}\n`
+    io.write(text)
+    await io.drained?.()
+  }
+}
 
 const TXN_KEYS = 100
 const TXN_BYTES = 512 * 1024
