@@ -64,7 +64,8 @@ export class LastingMirror {
     }
     if (this.#position.revision === BEGUN) await this.#correctAll()
     for (;;) {
-      await this.#follow(this.#position.revision! + 1)
+      const revision = this.#position.revision!
+      if (await this.#sourceHas(revision)) await this.#follow(revision + 1)
       this.#told.compared(await this.#correctAll())
     }
   }
@@ -83,6 +84,19 @@ export class LastingMirror {
     const { connection, range } = this.#source
     const { header } = await connection.call('etcdserverpb.KV/Range', { ...range, count_only: true })
     return header!.revision
+  }
+
+  /** A watch is not enough to tell: older etcds accept one at the revision of a compaction, and leave out its deletions. */
+  async #sourceHas(revision: number): Promise<boolean> {
+    const { connection, range } = this.#source
+    try {
+      await connection.call('etcdserverpb.KV/Range', { key: range.key, revision, count_only: true })
+      return true
+    } catch (error) {
+      const code = error instanceof KvorumError ? error.code : null
+      if (code === 'ERR_KV_COMPACTED') return false
+      throw error
+    }
   }
 
   /** Until the history from there on is gone. */

@@ -1,0 +1,65 @@
+import { KvorumError } from '@kvorum/client'
+import { codec, type pb } from '@kvorum/protocol'
+import t from 'tap'
+import type { Connection } from '#src/connection.js'
+import { run } from '#src/run.js'
+import { pair, record } from './fakes.js'
+
+/** A cluster whose watches end at once, which ends the mirror. */
+interface Store {
+  readonly keys: Map<string, string>
+  readonly revision: number
+  readonly compacted: number
+}
+
+const storeOf = (keys: readonly string[], revision = 10, compacted = 0): Store => ({
+  keys: new Map(keys.map(key => [key, 'v'])),
+  revision,
+  compacted,
+})
+
+const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
+
+function range(store: Store, { key, range_end: end, revision = 0 }: Partial<pb.RangeRequest>): object {
+  if (revision > store.revision) throw new KvorumError('ERR_KV_FUTURE_REVISION', 'future')
+  if (revision > 0 && revision < store.compacted) throw new KvorumError('ERR_KV_COMPACTED', 'compacted')
+  const [from, to] = [text(key!), end === undefined ? `${text(key!)}\0` : text(end)]
+  const names = [...store.keys.keys()].filter(name => name >= from && name < to).sort()
+  const kvs = names.map(name => pair(name, store.keys.get(name)!))
+  const header = { revision: store.revision }
+  return codec('etcdserverpb.RangeResponse').fromJson({ header, kvs, count: kvs.length })
+}
+
+function txn({ keys }: Store, { success }: pb.TxnRequest): object {
+  for (const { request_put: put, request_delete_range: deletion } of success) {
+    if (put) keys.set(text(put.key), text(put.value))
+    else keys.delete(text(deletion!.key))
+  }
+  return { succeeded: true }
+}
+
+/** Runs a mirror until it has nothing more to copy, and returns what it said last. */
+async function mirror(source: Store, destination: Store, ...flags: string[]): Promise<string> {
+  const { io, err } = record()
+  const connect: typeof io.connect = async options => {
+    const store = options.endpoints[0] === 'source:1' ? source : destination
+    const call = async (name: string, request: never): Promise<object> =>
+      name.endsWith('Txn') ? txn(store, request) : range(store, request)
+    return { ...(await io.connect(options)), call } as Connection
+  }
+  await run({ ...io, connect }, ['make-mirror', 'there:1', '--endpoints=source:1', '--name=m', ...flags])
+  return err()
+}
+
+const copies = ({ keys }: Store): string[] =>
+  [...keys.keys()].filter(key => key !== 'kvorum/mirrors/m').sort()
+
+t.test(
+  'a deletion at the very revision of a compaction is not missed, as a watch of etcd 3.4 does',
+  async t => {
+    const destination = storeOf([])
+    await mirror(storeOf(['a/1', 'a/2']), destination, '--prefix=a/')
+    await mirror(storeOf(['a/2'], 11, 11), destination, '--prefix=a/')
+    t.strictSame(copies(destination), ['a/2'])
+  },
+)
