@@ -63,3 +63,11 @@ t.test(
     t.strictSame(copies(destination), ['a/2'])
   },
 )
+
+t.test('a source that is behind the position is refused, and the destination is kept', async t => {
+  const destination = storeOf([])
+  await mirror(storeOf(['a/1']), destination, '--prefix=a/')
+  const said = await mirror(storeOf([], 4), destination, '--prefix=a/', '--replace')
+  t.match(said, /copied up to revision 10, which the source has not reached/)
+  t.strictSame(copies(destination), ['a/1'])
+})

@@ -95,7 +95,7 @@ export class LastingMirror {
     } catch (error) {
       const code = error instanceof KvorumError ? error.code : null
       if (code === 'ERR_KV_COMPACTED') return false
-      throw error
+      throw code === 'ERR_KV_FUTURE_REVISION' ? sourceIsBehind(revision) : error
     }
   }
 
@@ -215,6 +215,13 @@ export class LastingMirror {
     }
   }
 }
+
+/** The destination may be the only one that still has the newer keys, so the user decides. */
+const sourceIsBehind = (revision: number): Error =>
+  new Error(
+    `the mirror has copied up to revision ${revision}, which the source has not reached: it was restored, or is another ` +
+      'cluster. To overwrite the destination with it, use a new --name and --replace.',
+  )
 
 /** At least one, which may be empty. */
 function partsOf(ops: readonly Op[], opsMax: number): Op[][] {
