@@ -71,3 +71,18 @@ t.test('a source that is behind the position is refused, and the destination is 
   t.match(said, /copied up to revision 10, which the source has not reached/)
   t.strictSame(copies(destination), ['a/1'])
 })
+
+t.test('with other prefixes, a mirror starts over', async t => {
+  const [source, destination] = [storeOf(['a/1', 'b/1']), storeOf(['c/own'])]
+  await mirror(source, destination, '--prefix=a/')
+  await mirror(source, destination, '--prefix=b/')
+  t.strictSame(copies(destination), ['a/1', 'b/1', 'c/own'])
+  t.match(await mirror(source, destination, '--prefix=b/', '--dest-prefix=c/'), /give --replace/)
+  t.match(
+    await mirror(source, destination, '--prefix=b/'),
+    /ended the watch/,
+    'with the same ones it resumes',
+  )
+  destination.keys.set('kvorum/mirrors/m', '{"revision":10,"writer":"an older release"}')
+  t.match(await mirror(source, destination, '--prefix=a/'), /ended the watch/, 'and if they are not known')
+})

@@ -2,15 +2,20 @@ import { randomBytes } from 'node:crypto'
 import { fromUtf8, utf8 } from '@kvorum/model'
 import { pb, type Init } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
+import type { RequestedRange } from '../keyRange.js'
 
 type Op = Init<pb.RequestOp>
 
 /** Below it lie the positions of mirrors, in their destinations. */
 export const POSITIONS = 'kvorum/mirrors/'
 
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
+
 interface Written {
   readonly revision: number
   readonly writer: string
+  /** Older releases did not write it. */
+  readonly ranges?: string
 }
 
 /**
@@ -23,10 +28,13 @@ export class Position {
   readonly #destination: Connection
   readonly #key: Uint8Array
   readonly #name: string
+  readonly #ranges: string
   readonly #writer = randomBytes(8).toString('hex')
   #modRevision = 0
 
-  constructor(destination: Connection, name: string) {
+  /** `ranges`: what is copied, and where to. A position that was reached with other ranges does not count. */
+  constructor(destination: Connection, name: string, ranges: readonly RequestedRange[]) {
+    this.#ranges = ranges.map(({ key, range_end: end }) => `${hex(key)}-${hex(end)}`).join(' ')
     this.#destination = destination
     this.#name = name
     this.#key = utf8(`${POSITIONS}${name}`)
@@ -34,13 +42,14 @@ export class Position {
 
   async read(): Promise<void> {
     const found = await this.#find()
-    this.revision = found?.written.revision ?? null
+    const { revision = null, ranges = this.#ranges } = found?.written ?? {}
+    this.revision = ranges === this.#ranges ? revision : null
     this.#modRevision = found?.modRevision ?? 0
   }
 
   /** One transaction, and how far the source is copied with it; null: as far as before. May be sent again. */
   async write(ops: readonly Op[], revision: number | null): Promise<void> {
-    const written: Written = { revision: revision ?? 0, writer: this.#writer }
+    const written: Written = { revision: revision ?? 0, writer: this.#writer, ranges: this.#ranges }
     const position = { key: this.#key, value: utf8(JSON.stringify(written)) }
     const { succeeded, header } = await this.#destination.call('etcdserverpb.KV/Txn', {
       compare: [{ key: this.#key, target: pb.CompareCompareTarget.MOD, mod_revision: this.#modRevision }],

@@ -27,7 +27,7 @@ export async function runLasting(
     io.write(`${copied} keys copied, ${state}\n`)
   }
   const timer = setInterval(tell, TELL_MS)
-  const position = new Position(destination.connection, name)
+  const position = new Position(destination.connection, name, [source.range, destination.range])
   const mirror = new LastingMirror(source, destination, plan, position, {
     now: () => io.now(),
     copied: keys => {
