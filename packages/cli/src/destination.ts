@@ -1,6 +1,7 @@
 import { text, toggle, type FlagValues } from './flag.js'
 import type { GlobalValues } from './globals.js'
 import type { Io } from './io.js'
+import { accepted, rejected, type Parsed } from './parsed.js'
 import { withPassword } from './password.js'
 
 /** For commands that write to a second cluster. */
@@ -15,6 +16,13 @@ export const DESTINATION_FLAGS = {
   'dest-user': text('name[:password]', 'User name for the destination.'),
   'dest-password': text('password', 'Password of --dest-user, if it is not part of it.'),
 } as const
+
+/** An empty destination, as from a variable that is not set, must not mean the default endpoint. */
+export const withDestination = <Rest extends object>(
+  destination: string,
+  rest: Rest,
+): Parsed<Rest & { readonly destination: string }> =>
+  /[^\s,]/.test(destination) ? accepted({ destination, ...rest }) : rejected('the destination is empty')
 
 /** How to connect to the destination. The credentials of the source are never sent there. */
 export function destinationOf(

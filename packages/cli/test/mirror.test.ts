@@ -109,3 +109,10 @@ t.test('a mirror that works off a backlog is as old as what it has copied', asyn
   t.equal(lag.reached(29), null)
   t.strictSame(lag.reached(30), { revision: 30, at: 30_000 })
 })
+
+t.test('an empty destination does not mean the default endpoint', async t => {
+  const { io, err, connects } = record()
+  t.equal(await run(io, ['make-mirror', '', '--endpoints=here:1', '--name=m', '--replace']), 128)
+  t.match(err(), /the destination is empty/)
+  t.strictSame(connects, [])
+})

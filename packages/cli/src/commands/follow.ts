@@ -1,5 +1,5 @@
 import { defineClientCommand, type Command } from '../command.js'
-import { DESTINATION_FLAGS, destinationOf } from '../destination.js'
+import { DESTINATION_FLAGS, destinationOf, withDestination } from '../destination.js'
 import { DONE } from '../exitStatus.js'
 import { duration, type FlagValues } from '../flag.js'
 import type { Move } from '../follow/copier.js'
@@ -9,16 +9,12 @@ import { Side, type Pair } from '../follow/side.js'
 import { switchOver } from '../follow/switchOver.js'
 import { connectOptions, type GlobalValues } from '../globals.js'
 import type { Io } from '../io.js'
-import { accepted, rejected, type Parsed } from '../parsed.js'
+import { rejected } from '../parsed.js'
 
 interface Prepared<Flags> {
   readonly destination: string
   readonly flags: Flags
 }
-
-/** An empty destination, as from a variable that is not set, must not mean the default endpoint. */
-const prepared = <Flags>(destination: string, flags: Flags): Parsed<Prepared<Flags>> =>
-  /[^\s,]/.test(destination) ? accepted({ destination, flags }) : rejected('the destination is empty')
 
 async function sidesOf(
   io: Io,
@@ -59,7 +55,7 @@ const followCommand = defineClientCommand<typeof FOLLOW_FLAGS, Prepared<FlagValu
   rest: { least: 1, most: 1 },
   prepare: ({ rest: [destination = ''], flags }) =>
     flags['compare-every'] > 0
-      ? prepared(destination, flags)
+      ? withDestination(destination, { flags })
       : rejected('--compare-every must be more than 0'),
   run: async (io, globals, given) => {
     const sides = await sidesOf(io, globals, given)
@@ -93,7 +89,7 @@ const switchCommand = defineClientCommand<typeof SWITCH_FLAGS, Prepared<FlagValu
   flags: SWITCH_FLAGS,
   formats: ['simple'],
   rest: { least: 1, most: 1 },
-  prepare: ({ rest: [destination = ''], flags }) => prepared(destination, flags),
+  prepare: ({ rest: [destination = ''], flags }) => withDestination(destination, { flags }),
   run: async (io, globals, given) => {
     const sides = await sidesOf(io, globals, given)
     const limits = { catchUpMs: given.flags['catch-up-timeout'], pauseMs: given.flags['max-pause'] }

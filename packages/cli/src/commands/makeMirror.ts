@@ -1,6 +1,6 @@
 import { concatBytes, EMPTY, prefixEnd } from '@kvorum/model'
 import { defineClientCommand } from '../command.js'
-import { DESTINATION_FLAGS, destinationOf } from '../destination.js'
+import { DESTINATION_FLAGS, destinationOf, withDestination } from '../destination.js'
 import { FAILED } from '../exitStatus.js'
 import { count, duration, key, text, toggle, type FlagValues } from '../flag.js'
 import { ESCAPED_FLAG, givenBytes, keyRange, type RequestedRange } from '../keyRange.js'
@@ -56,7 +56,7 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
   rest: { least: 1, most: 1 },
   prepare: ({ rest: [destination = ''], flags }) => {
     const plan = planOf(flags)
-    return plan.ok ? accepted({ plan: plan.value, destination, flags }) : plan
+    return plan.ok ? withDestination(destination, { plan: plan.value, flags }) : plan
   },
   run: async (io, globals, { plan, destination, flags }) => {
     const there = await destinationOf(io, globals, destination, flags)
