@@ -4,7 +4,8 @@ import { fetchFrom } from '#src/backup/fetch.js'
 import { parseArguments } from '#src/arguments.js'
 import { GLOBALS, type GlobalValues } from '#src/globals.js'
 import { timeOf } from '#src/past/moment.js'
-import { record } from './fakes.js'
+import { run } from '#src/run.js'
+import { pair, record } from './fakes.js'
 
 /** As the clock here shows it. */
 const here = (text: string): number => new Date(text).getTime()
@@ -93,4 +94,14 @@ t.test('the next member is asked where one is behind the backup', async t => {
   )
   const compacted = record({ past: [[new KvorumError('ERR_KV_COMPACTED', 'gone')]] })
   t.equal(await fetchFrom(compacted.io, globals('--endpoints=a:1'))(5, null), 'compacted')
+})
+
+t.test('history waits for the newest version, although etcd 3.4 reports progress before it', async t => {
+  const kv = pair('k', 'v')
+  const { io, out } = record({
+    answers: { 'etcdserverpb.KV/Range': { kvs: [kv] } },
+    watch: [{ events: [] }, { events: [{ kv }] }],
+  })
+  t.equal(await run(io, ['history', 'k']), 0)
+  t.equal(out(), '3  version 1  "v"\n')
 })

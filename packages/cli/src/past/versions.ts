@@ -55,7 +55,9 @@ async function changesOf(
       for (const { type, kv } of response.events)
         if (kv!.mod_revision <= until)
           versions.push({ revision: kv!.mod_revision, kv: type === 0 ? kv : null })
-      const seen = response.events.at(-1)?.kv?.mod_revision ?? response.header?.revision ?? 0
+      // Older etcds report progress before they have sent everything, so it only counts if there is nothing better.
+      const progress = newest === 0 ? response.header?.revision : undefined
+      const seen = response.events.at(-1)?.kv?.mod_revision ?? progress ?? 0
       if (seen >= (newest || until)) return versions
     }
   } finally {
