@@ -105,3 +105,10 @@ export function getU64(bytes: Uint8Array, at: number): bigint {
   WORD.setUint32(4, getU32(bytes, at + 4))
   return WORD.getBigUint64(0)
 }
+
+/** Padding is optional. Not one pattern with a repeated group, which overflows the stack on a few megabytes. */
+export function isBase64(text: string): boolean {
+  const digits = text.replace(/==?$/, '')
+  const isWhole = digits === text ? text.length % 4 !== 1 : text.length % 4 === 0
+  return isWhole && !/[^A-Za-z0-9+/]/.test(digits)
+}

@@ -1,3 +1,4 @@
+import { isBase64 } from '@kvorum/model'
 import { isText, toByteText } from '../byteText.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
 
@@ -34,13 +35,6 @@ export function parsePairLine(line: string): Parsed<Pair> {
     return rejected('has no "key" that is text or {"base64":"..."}')
   if (valueBytes === null) return rejected('has no "value" that is text or {"base64":"..."}')
   return accepted({ key: keyBytes, value: valueBytes })
-}
-
-/** Not one pattern with a repeated group, which overflows the stack on a few megabytes. */
-function isBase64(text: string): boolean {
-  const digits = text.replace(/==?$/, '')
-  const isPaddedWell = digits.length === text.length || text.length % 4 === 0
-  return isPaddedWell && digits.length % 4 !== 1 && !/[^A-Za-z0-9+/]/.test(digits)
 }
 
 function bytesOf(found: unknown): Uint8Array | null {

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { MalformedError } from '@kvorum/model'
+import { isBase64, MalformedError } from '@kvorum/model'
 import type { Shape } from './shape.js'
 
 /** Keys and values in JSON: text where they are UTF-8, and else `{"base64":"/w=="}`, as `kvorum export` writes them. */
@@ -8,13 +8,6 @@ export type WrittenBytes = string | { readonly base64: string }
 export const writtenBytes = (bytes: Uint8Array): WrittenBytes => {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   return isUtf8(buffer) ? buffer.toString('utf8') : { base64: buffer.toString('base64') }
-}
-
-/** Padding is optional. A pattern that repeats groups of four overflows the stack on a few megabytes. */
-function isBase64(text: string): boolean {
-  const digits = text.replace(/==?$/, '')
-  const isWhole = digits === text ? text.length % 4 !== 1 : text.length % 4 === 0
-  return isWhole && !/[^A-Za-z0-9+/]/.test(digits)
 }
 
 /** Half a character, which UTF-8 cannot hold. */
