@@ -10,6 +10,7 @@ import { compareStates, crashAll, demand, demandHashes, demandProgress } from '.
 import { replay } from './demands/replay.js'
 import { Service } from './demands/service.js'
 import { compareHistories } from './demands/histories.js'
+import { compareSizes } from './demands/sizes.js'
 import { soundNodes } from './demands/soundReplicas.js'
 import { demandNobodyNamed, tamper } from './demands/tampering.js'
 import { SECOND, type Micros } from './determinism/schedule.js'
@@ -132,6 +133,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   if (plan.swarm.cluster.upgraded)
     demand(cluster, 'what all members know is used', 20 * SECOND, () => usesNext(cluster))
   compareStates(cluster)
+  compareSizes(cluster)
   crashAll(cluster)
   compareStates(cluster)
   compareHistories(cluster)

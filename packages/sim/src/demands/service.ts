@@ -142,9 +142,9 @@ export class Service {
   }
 }
 
-/** I62: while nothing breaks, no request fails, whatever is done to shards and leaders. */
+/** I63: while nothing breaks, no request fails, whatever is done to shards and leaders. */
 function demandSuccess({ station }: SimNode, kind: string, outcome: Outcome): void {
-  if (outcome.kind !== 'ok') throw new Violation('I62', { node: station, kind, said: said(outcome) })
+  if (outcome.kind !== 'ok') throw new Violation('I63', { node: station, kind, said: said(outcome) })
 }
 
 const said = (outcome: Outcome): string =>

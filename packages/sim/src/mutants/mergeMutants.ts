@@ -8,7 +8,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'if (isFrozen(right.machine))',
     replacement: 'if (true)',
     profile: 'merges',
-    seeds: [23],
+    seeds: [14],
   },
   {
     id: 'M68',
@@ -35,7 +35,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [6],
+    seeds: [27],
   },
   {
     id: 'M71',

@@ -59,8 +59,8 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (raft.role !== 'leader' || raft.commit < raft.termStart)",
     replacement: "if (raft.role !== 'leader')",
     profile: 'elections',
-    seeds: [1],
-    breaks: 'I39',
+    seeds: [2],
+    breaks: 'I56',
   },
   {
     id: 'M14',

@@ -66,7 +66,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     ],
     profile: 'shards',
     draw: 7,
-    seeds: [3],
+    seeds: [1],
     breaks: 'I31',
   },
   {
@@ -370,6 +370,17 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     draw: 13,
     seeds: [3],
     breaks: 'I27',
+  },
+  {
+    id: 'M92',
+    title: 'a recount does not correct a size that is too small',
+    file: 'node/dist/upkeep/recount.js',
+    text: 'bytes === counted ?',
+    replacement: 'bytes >= counted ?',
+    profile: 'shardQuota',
+    draw: 13,
+    seeds: [8],
+    breaks: 'I64',
   },
   ...MERGE_MUTANTS,
 ]
