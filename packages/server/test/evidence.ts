@@ -26,6 +26,8 @@ export const DEVIATIONS: Evidence = {
   'auth-regrant': ['placement/test/auth.test.ts a permission that is granted again'],
   'auth-empty-txn': ['cli/test/process/differential.test.ts deviations are as they are written down'],
   'auth-no-password': ['cli/test/process/differential.test.ts deviations are as they are written down'],
+  'auth-given-hash': ['server/test/bcrypt.test.ts a password that is changed by its hash alone'],
+  'campaign-lost-key': ['server/test/recipes.test.ts a candidate whose key has gone while it waited'],
   'auth-role-root': ['cli/test/process/differential.test.ts deviations are as they are written down'],
   'hash-at-compacted': ['cli/test/process/differential.test.ts deviations are as they are written down'],
   'auth-open-watches': [
