@@ -1,10 +1,10 @@
-import { groupId, LIMITS, toKeyString, utf8 } from '@kvorum/model'
+import { groupId, LIMITS, prefixRange, toKeyString, utf8 } from '@kvorum/model'
 import { statusOf, type NodeLimits } from '@kvorum/node'
 import { META_ROW } from '@kvorum/placement'
 import t from 'tap'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put } from './requests.js'
-import { ledBy, locks, puts, threeShards } from './threeShards.js'
+import { ledBy, locks, puts, threeShards, write } from './threeShards.js'
 
 /** A replica whose rows are damaged fills itself from the others; nobody has to do anything. */
 
@@ -50,6 +50,23 @@ t.test('a damaged row of a follower, and of the leader', async t => {
     cluster.until(() => isWhole(node))
     t.equal(pairs(cluster.ask(node, get(ALL, true))).length, KEYS, victim)
   }
+})
+
+t.test('a repair from an older snapshot does not make serializable reads go back', async t => {
+  const cluster = filled({ flushAfterMs: 3_000 })
+  const node = cluster.nodes.find(each => each !== leader(cluster))!
+  const range = prefixRange(utf8('k1'))
+  cluster.ask(node, write({ kind: 'delete', range, prevKv: false }))
+  cluster.run(200)
+  t.strictSame(pairs(cluster.ask(node, get(range, true))), [])
+  const { applied } = shardOf(node).machine
+  damage(node, rowOf('k3'))
+  node.request(get(ALL, true))
+  cluster.until(() => shardOf(node).quarantined !== null)
+  node.storeDelay = 10
+  cluster.until(() => isWhole(node))
+  t.ok(shardOf(node).machine.applied < applied, "the leader's store did not have the last write")
+  t.strictSame(pairs(cluster.ask(node, get(range, true))), [])
 })
 
 /** What is done to the rows of a node that is down. */

@@ -485,4 +485,16 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'a compaction overtook the watch of a member behind a cut link, and the check took that for silence',
   },
+  {
+    seed: 9007,
+    profile: 'swarm',
+    draw: 13,
+    found: 'a damaged replica was repaired from an older snapshot, so serializable reads could go back',
+  },
+  {
+    seed: 9017,
+    profile: 'swarm',
+    draw: 13,
+    found: 'the check waited for the repair of damaged rows on a disk that had since been wiped',
+  },
 ]

@@ -39,8 +39,8 @@ export interface Reads {
   confirmed: (Round & { readonly index: Index })[]
   /** Reads of one revision; each waits until everything at or below it is applied here, at its index. */
   at: { readonly index: Index; readonly call: Call }[]
-  /** What others have answered to serializable reads while there was no data here: no later one may see less. */
-  elsewhere: Revision
+  /** What serializable reads may have seen before a snapshot was installed, here or elsewhere: no later one may see less. */
+  seen: Revision
   /** What was confirmed to anybody by `askedAt` is in the state machine, once it has applied `index`; see agedReads.ts. */
   proven: { readonly askedAt: Millis; readonly index: Index }
   /** When the last round began. */
@@ -75,16 +75,16 @@ export const createReads = (): Reads => ({
   asked: new Map(),
   confirmed: [],
   at: [],
-  elsewhere: 0,
+  seen: 0,
   proven: { askedAt: -Infinity, index: 0 },
   askedAt: -Infinity,
   renews: false,
   resolution: { promised: null, waiting: null },
 })
 
-/** The snapshot that came meanwhile may be older than what was read elsewhere. */
+/** The snapshot that came meanwhile may be older than what was read. */
 export const hasReadNewer = ({ reads, machine }: Group): boolean =>
-  machine.shard !== null && machine.shard.revision < reads.elsewhere
+  machine.shard !== null && machine.shard.revision < reads.seen
 
 export function queueRead(turn: Turn, group: Group, call: Call): void {
   group.reads.queued.push(call)

@@ -104,6 +104,7 @@ export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): vo
   const { installing } = group
   // The meta group's map may be newer than what its shards' logs have made of it here.
   if (group.machine.kind === 'meta') keepFoundings(turn.state)
+  group.reads.seen = Math.max(group.reads.seen, group.machine.shard?.revision ?? 0)
   forgetState(group.machine)
   resetApplying(group.applying)
   stepGroup(turn, group, { kind: 'stateLost' })

@@ -116,7 +116,7 @@ export function receiveReply(turn: Turn, from: NodeId, id: number, result: Clien
     return
   }
   if (result.ok && group !== undefined && isSerializable(call.request))
-    group.reads.elsewhere = Math.max(group.reads.elsewhere, result.value.header.revision)
+    group.reads.seen = Math.max(group.reads.seen, result.value.header.revision)
   if (isAnswer || call.group === null) finishCall(turn, call, result)
   else takeBackFrom(turn, call.group, call)
 }

@@ -68,6 +68,8 @@ interface ReplicaView {
   started: boolean
   applied: Index
   installs: boolean
+  /** It lost its state, and has not applied as much again: the snapshot may be older. */
+  refills: boolean
   compacted: number
   epoch: number
 }
@@ -144,7 +146,16 @@ export class Observer {
     const known = replicas.get(group)
     if (known !== undefined) return known
     const at = { node: found.station, group, replica }
-    const fresh = { at, role: '', started: false, applied: 0, installs: false, compacted: 0, epoch: 1 }
+    const fresh = {
+      at,
+      role: '',
+      started: false,
+      applied: 0,
+      installs: false,
+      refills: false,
+      compacted: 0,
+      epoch: 1,
+    }
     replicas.set(group, fresh)
     return fresh
   }
@@ -312,7 +323,7 @@ export class Observer {
       invariants.observe({ kind: 'purged', at, index: raft.base.index })
     }
     if (changed && leads) invariants.observe({ kind: 'leader', at, term: raft.term })
-    this.#positions(record, at, raft)
+    this.#positions(record, replica, raft)
     if (!leads) return
     this.#progress(at, raft)
     this.#backpressure.leader(id, raft, fresh)
@@ -327,12 +338,16 @@ export class Observer {
     this.invariants.observe({ kind: 'installed', at, base, keep: known, config })
   }
 
-  #positions(record: ReplicaRecord, at: At, raft: Raft): void {
+  #positions(record: ReplicaRecord, replica: ReplicaView, raft: Raft): void {
+    const { at } = replica
     const before = record.positions
     const now = positionsOf(raft, record.storeDurable)
+    replica.refills = raft.lost || (replica.refills && now.applied < before.applied)
     // It may have installed a snapshot and lost it again in one turn.
     const snapshot = Math.max(before.snapshot, Math.min(now.snapshot, now.purged))
-    const positions = raft.lost ? { ...now, applied: Math.max(before.applied, now.applied), snapshot } : now
+    const positions = replica.refills
+      ? { ...now, applied: Math.max(before.applied, now.applied), snapshot }
+      : now
     this.invariants.observe({ kind: 'positions', at, positions })
   }
 
@@ -383,7 +398,7 @@ export class Observer {
       checkInherited(truth, machine.shard)
     }
     const compacted = machine.shard?.compactRevision ?? 0
-    if (compacted !== replica.compacted && group.id === 1) {
+    if (compacted !== replica.compacted && group.id === 1 && !replica.refills) {
       replica.compacted = compacted
       // A restart may have lost an unsynced compaction: each life is a node of its own here.
       const node = view.found.station + 1000 * view.found.life

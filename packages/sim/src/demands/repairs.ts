@@ -11,7 +11,7 @@ import { members } from './soundReplicas.js'
  */
 export function rowsRepaired(cluster: Cluster): () => boolean {
   const rotten = members(cluster).filter(
-    ({ everRotten, corruptGroups }) => everRotten && corruptGroups.length === 0,
+    ({ everRotten, wiped, corruptGroups }) => everRotten && !wiped && corruptGroups.length === 0,
   )
   if (rotten.length === 0) return () => true
   if (cluster.plan.swarm.cluster.replicas > 0) return checkedByThemselves(cluster, rotten)
