@@ -159,9 +159,12 @@ function objectIn(value: Uint8Array): Readonly<Record<string, unknown>> | null {
   }
 }
 
+/** Seconds before and after 1970 that a `Date` can hold. */
+const DATES: Bounds = [-8.64e12, 8.64e12]
+
 function isHealth(found: unknown): found is ServiceHealth {
   const { state, since } = (found ?? {}) as Partial<ServiceHealth>
-  return (state === 'healthy' || state === 'unhealthy') && Number.isSafeInteger(since)
+  return (state === 'healthy' || state === 'unhealthy') && isWhole(since, DATES)
 }
 
 /** Whether the same is checked in the same way, in whatever order it was written. */

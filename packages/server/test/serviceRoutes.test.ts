@@ -248,3 +248,10 @@ t.test('paths that no route takes are refused with a problem, too', async t => {
     t.match(await response.text(), detail)
   }
 })
+
+t.test('health with a time that is no date counts as unknown', async t => {
+  await using server = await running()
+  const Health = { state: 'unhealthy', since: 1_800_000_000_000_000 }
+  await ask(server, 'PUT', '/services/a/1', JSON.stringify({ Addr: address, Check: { kind: 'tcp' }, Health }))
+  t.match(await send(server, 'GET', '/a?all'), { status: 200, body: { instances: [{ health: 'unknown' }] } })
+})
