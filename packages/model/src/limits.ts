@@ -266,6 +266,8 @@ export const LIMITS = {
   /** Bytes of an instance that is registered over HTTP or has a check, and its tags. */
   serviceBytesMax: 16 * KiB,
   serviceTagsMax: 32,
+  /** Levels of lists and objects in an instance's metadata: a few thousand overflow the stack of JSON.stringify. */
+  serviceDepthMax: 1_000,
   /** Instances that are checked, and checks under way: each is a connection. */
   serviceChecksMax: 10_000,
   serviceChecksAtOnceMax: 64,

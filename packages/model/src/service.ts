@@ -91,6 +91,13 @@ const WORD = 'has to be 1 to 63 letters, digits, dots, colons, hyphens and under
 const wholeProblem = (name: string, value: unknown, bounds: Bounds): string | null =>
   isWhole(value, bounds) ? null : `${name} has to be a whole number from ${bounds[0]} to ${bounds[1]}`
 
+/** Whether its JSON has more than `levels` lists and objects inside each other. What has a `toJSON` is not looked into. */
+function isDeeper(value: unknown, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  if ('toJSON' in value && typeof value.toJSON === 'function') return false
+  return levels === 0 || Object.values(value).some(inner => isDeeper(inner, levels - 1))
+}
+
 /** What is wrong with an instance, as a sentence without its end; null: nothing. */
 export function instanceProblem(instance: ServiceInstance): string | null {
   const { address, weight = 1, zone = '-', tags = [], check } = instance
@@ -100,6 +107,9 @@ export function instanceProblem(instance: ServiceInstance): string | null {
   if (!isWord(zone)) return `zone ${WORD}`
   if (!Array.isArray(tags) || tags.length > LIMITS.serviceTagsMax || !tags.every(isWord))
     return `tags has to be a list of at most ${LIMITS.serviceTagsMax}, each of which ${WORD}`
+  // The whole instance: a hand-written one may have anything in its check and health, too.
+  if (isDeeper(instance, LIMITS.serviceDepthMax + 1))
+    return `metadata can be nested at most ${LIMITS.serviceDepthMax} levels deep`
   if (check === undefined) return null
   if (hostPortIn(address) === null) return 'address has to be a host and a port, such as 10.0.0.7:8080'
   return checkProblem(check)

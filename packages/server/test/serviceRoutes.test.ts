@@ -255,3 +255,28 @@ t.test('health with a time that is no date counts as unknown', async t => {
   await ask(server, 'PUT', '/services/a/1', JSON.stringify({ Addr: address, Check: { kind: 'tcp' }, Health }))
   t.match(await send(server, 'GET', '/a?all'), { status: 200, body: { instances: [{ health: 'unknown' }] } })
 })
+
+const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth)
+
+t.test('metadata that is nested too deeply is refused, and does not break lookups', async t => {
+  await using server = await running()
+  const register = (depth: number): Promise<Response> =>
+    fetch(`${server.url}/services/a/1`, {
+      method: 'PUT',
+      body: `{"address":"${address}","metadata":${nested(depth)}}`,
+    })
+  for (const depth of [1_001, 7_000]) {
+    const refused = await register(depth)
+    t.equal(refused.status, 400)
+    t.match(await refused.text(), /at most 1000 levels/)
+  }
+  t.equal((await register(1_000)).status, 201)
+  await ask(server, 'PUT', '/services/a/2', `{"Addr":"${address}","Metadata":${nested(7_000)}}`)
+  await ask(
+    server,
+    'PUT',
+    '/services/a/3',
+    `{"Addr":"${address}","Check":{"kind":"tcp","x":${nested(7_000)}}}`,
+  )
+  t.strictSame(idsOf(await send(server, 'GET', '/a?all')), ['1'], 'hand-written ones are left out')
+})
