@@ -51,9 +51,13 @@ t.test('an instance is registered and removed', async t => {
   t.match(plain.value, { Addr: '10.0.0.7:80', Zone: 'x', Weight: 3, Tags: ['new', 'eu'] })
   const http = await asked('service register web a 10.0.0.7:80 --check /health --deregister-after 60')
   t.match(http.value.Check, { kind: 'http', path: '/health', interval: 10, deregisterAfter: 60 })
-  const before = { [RANGE]: { kvs: [pair('services/web/a', stored({ Check: check, Health: sick }))] } }
-  const again = await asked('service register web a 10.0.0.7:80 --check tcp', { answers: before })
-  t.strictSame(again.value.Health, sick, 'what is known of it stays')
+  const healthAfter = async (Health: object): Promise<unknown> => {
+    const answers = { [RANGE]: { kvs: [pair('services/web/a', stored({ Check: check, Health }))] } }
+    return (await asked('service register web a 10.0.0.7:80 --check tcp', { answers })).value.Health
+  }
+  const well = { state: 'healthy', since: 1 }
+  t.strictSame(await healthAfter(well), well, 'a healthy one stays healthy')
+  t.equal(await healthAfter(sick), undefined, 'an unhealthy one starts afresh')
   const removed = await play('service deregister web a', {
     answers: { 'etcdserverpb.KV/DeleteRange': { deleted: 1 } },
   })

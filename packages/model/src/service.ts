@@ -184,9 +184,12 @@ export const isCheckedAlike = (one: ServiceInstance, other: ServiceInstance): bo
   other.check !== undefined &&
   JSON.stringify(wholeCheck(one.check)) === JSON.stringify(wholeCheck(other.check))
 
-/** An instance that is written again keeps what is known of it, if the same is still checked at the same address. */
+/**
+ * An instance that is written again stays healthy, if the same is still checked at the same address. An unhealthy one
+ * starts afresh: it may just have restarted, and must not be removed for the time that it was down before.
+ */
 export function withHealthOf(next: ServiceInstance, before: ServiceInstance | null): ServiceInstance {
-  const isSame = before?.health !== undefined && isCheckedAlike(next, before)
+  const isSame = before?.health?.state === 'healthy' && isCheckedAlike(next, before)
   return isSame ? { ...next, health: before.health } : next
 }
 

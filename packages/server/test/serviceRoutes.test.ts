@@ -1,6 +1,7 @@
 import { request } from 'node:http'
-import { refuse } from '@kvorum/model'
+import { decodeInstance, refuse } from '@kvorum/model'
 import t, { type Test } from 'tap'
+import { verdictOn } from '#src/services/verdict.js'
 import { running, until, type Running } from './harness.js'
 import { ask, openSession, withHistory } from './keys.js'
 import { PASSWORD, withUsers } from './users.js'
@@ -279,4 +280,17 @@ t.test('metadata that is nested too deeply is refused, and does not break lookup
     `{"Addr":"${address}","Check":{"kind":"tcp","x":${nested(7_000)}}}`,
   )
   t.strictSame(idsOf(await send(server, 'GET', '/a?all')), ['1'], 'hand-written ones are left out')
+})
+
+t.test('an unhealthy instance that registers again gets the full time to recover', async t => {
+  await using server = await running()
+  const check = { kind: 'tcp', deregisterAfter: 60 }
+  await send(server, 'PUT', '/a/1', { address, check })
+  const stored = JSON.parse((await ask(server, 'GET', '/services/a/1')).text) as object
+  const Health = { state: 'unhealthy', since: 100, reason: 'x' }
+  await ask(server, 'PUT', '/services/a/1', JSON.stringify({ ...stored, Health }))
+  await send(server, 'PUT', '/a/1', { address, check })
+  t.strictSame(idsOf(await send(server, 'GET', '/a')), [], 'it is not healthy yet')
+  const instance = decodeInstance((await ask(server, 'GET', '/services/a/1')).bytes)!
+  t.match(verdictOn(instance, 9, 'x', 160), { isDead: false, health: { state: 'unhealthy', since: 160 } })
 })
