@@ -2,10 +2,13 @@ import { createServer, type Server } from 'node:http'
 import { createServer as createTcpServer, type AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
 import { decodeInstance, type ServiceInstance } from '@kvorum/model'
+import { SILENT } from '@kvorum/server'
 import { accepted, rejected } from '#src/config/flag.js'
+import { closeEdge, createEdge, edgeLimits } from '#src/edge/edge.js'
+import { Checker } from '#src/services/checker.js'
 import { runCheck, type CheckParts } from '#src/services/runCheck.js'
 import { Schedule } from '#src/services/schedule.js'
-import { listenerWarnings, until, type Running } from './harness.js'
+import { configOf, listenerWarnings, running, until, type Running } from './harness.js'
 import { ask, withHistory } from './keys.js'
 
 const HOST = '127.0.0.1'
@@ -190,4 +193,26 @@ t.test('many checks at a time do not make Node warn of a leak', async t => {
   await ask(server, 'POST', '', { do: puts })
   await until(() => asked === puts.length, 'all checks')
   t.strictSame(warnings.heard, [])
+})
+
+t.test('an instance for which there was no room is checked when another has gone', async t => {
+  await using server = await running()
+  for (const id of ['a', 'b', 'c'])
+    await put(server, id, { Addr: `${id}.invalid:80`, Check: { kind: 'tcp' } })
+  const asked = new Set<string>()
+  // No name has an address, so nothing is dialled.
+  const resolve = (host: string): Promise<readonly string[]> => {
+    asked.add(host)
+    return Promise.reject(new Error('ENOTFOUND'))
+  }
+  const edge = createEdge(server.node, edgeLimits(configOf()), SILENT, 1000, null)
+  const checker = new Checker(edge, { may: () => rejected('no'), resolve, counted: () => {} }, 2)
+  t.teardown(() => {
+    checker.close()
+    closeEdge(edge)
+  })
+  await until(() => asked.size >= 2, 'the checks that there is room for')
+  t.strictSame([...asked], ['a.invalid', 'b.invalid'])
+  await ask(server, 'DELETE', '/services/web/a')
+  await until(() => asked.has('c.invalid'), 'the check of the third')
 })

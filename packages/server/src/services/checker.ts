@@ -47,13 +47,17 @@ export class Checker {
   readonly #parts: CheckerParts
   readonly #schedule = new Schedule(LIMITS.serviceChecksAtOnceMax, waitedMs => this.#tellLate(waitedMs))
   readonly #checked = new Map<string, Checked>()
+  readonly #checkedMax: number
   readonly #timer: NodeJS.Timeout
   #reign: AbortController | null = null
-  #isFull = false
+  /** Since all were read last, an instance has found no room. */
+  #isAnyLeftOut = false
+  #hasToldFull = false
   #toldLateAt = -Infinity
 
   /** `edge`: one that may read and write all services. */
-  constructor(edge: Edge, parts: CheckerParts) {
+  constructor(edge: Edge, parts: CheckerParts, checkedMax: number = LIMITS.serviceChecksMax) {
+    this.#checkedMax = checkedMax
     this.#edge = edge
     this.#parts = parts
     this.#timer = setInterval(() => this.#look(), LOOK_MS).unref()
@@ -104,6 +108,8 @@ export class Checker {
     const watch = watchKeys(this.#edge, { range, from: read.value + 1, noPut: false }, signal)
     try {
       for (;;) {
+        // Those left out are not remembered, as there is no limit to their number: they are read again.
+        if (this.#isAnyLeftOut && this.#checked.size < this.#checkedMax) return 'there is room for more'
         const seen = await watch.next()
         if (!seen.ok) return seen.error.code
         if (seen.value === null) return 'the watch was cancelled'
@@ -119,6 +125,7 @@ export class Checker {
 
   /** At which revision; null: there is no service. */
   async #readAll(signal: AbortSignal): Promise<Result<number | null>> {
+    this.#isAnyLeftOut = false
     const found = new Set<string>()
     let revision = 0
     for await (const page of pagesBelow(this.#edge, SERVICES, true, signal)) {
@@ -142,7 +149,7 @@ export class Checker {
     if (kv.value.length > CHECKED_BYTES_MAX) return this.#tellLarge(key)
     if (known?.isOf(instance) === true) return known.renew(instance, kv.mod)
     this.#drop(key)
-    if (this.#schedule.size >= LIMITS.serviceChecksMax) return this.#tellFull()
+    if (this.#schedule.size >= this.#checkedMax) return this.#leaveOut()
     const checked = new Checked(this.#edge, this.#parts, { key: kv.key, instance, mod: kv.mod }, signal)
     this.#checked.set(key, checked)
     this.#schedule.add(checked)
@@ -170,10 +177,11 @@ export class Checker {
     )
   }
 
-  #tellFull(): void {
-    if (this.#isFull) return
-    this.#isFull = true
-    const { serviceChecksMax: most } = LIMITS
+  #leaveOut(): void {
+    this.#isAnyLeftOut = true
+    if (this.#hasToldFull) return
+    this.#hasToldFull = true
+    const most = this.#checkedMax
     this.#edge.logger.warn({ most }, 'there are more services with checks than are checked')
   }
 }
