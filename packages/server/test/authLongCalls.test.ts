@@ -1,5 +1,6 @@
 import { Metadata } from '@grpc/grpc-js'
 import t from 'tap'
+import type { AuthCommand } from '@kvorum/placement'
 import { bytes, fails, withServer, type Caller } from './caller.js'
 import type { FakeNode } from './fakeNode.js'
 import { until, type Running } from './harness.js'
@@ -82,6 +83,26 @@ t.test('who loses the permission while waiting for a lock leaves the queue', t =
     t.notOk(server.node.has('w/name/2'), 'its key would block all who come later')
   }),
 )
+
+const LOSSES: readonly AuthCommand[] = [
+  { kind: 'userRevokeRole', name: 'writer', role: 'w' },
+  { kind: 'userChangePassword', name: 'writer', password: bytes('new') },
+  { kind: 'userDelete', name: 'writer' },
+]
+
+for (const loss of LOSSES)
+  t.test(`a candidate that is refused after ${loss.kind} leaves the queue`, t =>
+    withServer(t, async (caller, server) => {
+      await withUsers(server)
+      await caller.call(CAMPAIGN, { name, lease: 1n }, await login(caller, 'root'))
+      const second = caller.begin(CAMPAIGN, { name, lease: 2n }, await login(caller, 'writer'))
+      await waiting(server.node)
+      const { meta } = server.node
+      meta.auth = after(meta.auth, loss)
+      await t.rejects(second.answer, /permission denied|invalid auth token/)
+      t.notOk(server.node.has('w/name/2'), 'its key would lead, with nobody behind it')
+    }),
+  )
 
 t.test('calls that wait for a lock do not keep their user from unlocking it', t =>
   withServer(

@@ -1,4 +1,4 @@
-import { equalBytes, ok, refuse, type Result } from '@kvorum/model'
+import { equalBytes, ok, refuse, type ErrorCode, type Result } from '@kvorum/model'
 import { pb, type Init } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { ask } from './ask.js'
@@ -17,6 +17,9 @@ import {
 
 const TXN = 'etcdserverpb.KV/Txn'
 
+/** A candidate that is refused with one of these can neither campaign again nor resign. */
+const LOCKED_OUT: ReadonlySet<ErrorCode> = new Set(['permissionDenied', 'authTokenInvalid', 'userNameEmpty'])
+
 export const campaign: Unary<'v3electionpb.Election/Campaign'> = async (edge, request, call) => {
   const { name, lease, value } = request
   const taken = await takePlace(edge, { name, lease, value }, call)
@@ -27,8 +30,9 @@ export const campaign: Unary<'v3electionpb.Election/Campaign'> = async (edge, re
     const leader = { name, key: place.key, rev: place.created, lease: place.lease }
     return ok({ header: place.header, leader })
   }
+  const isLockedOut = !elected.ok && LOCKED_OUT.has(elected.error.code)
   // A candidate that is refused for another reason keeps its place, and may campaign for it again.
-  if (call.signal.aborted || place.ownLease) await leave(edge, place, call)
+  if (call.signal.aborted || place.ownLease || isLockedOut) await leave(edge, place, call)
   return elected.ok ? refuse('canceled') : elected
 }
 
