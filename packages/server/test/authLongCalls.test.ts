@@ -1,9 +1,14 @@
 import { Metadata } from '@grpc/grpc-js'
 import t from 'tap'
+import { LIMITS } from '@kvorum/model'
 import type { AuthCommand } from '@kvorum/placement'
+import { SILENT } from '@kvorum/server'
+import { closeEdge, createEdge, edgeLimits } from '#src/edge/edge.js'
+import { openStream } from '#src/edge/stream.js'
+import { REGISTRY, type AnyStream } from '#src/rpc/registry.js'
 import { bytes, fails, withServer, type Caller } from './caller.js'
 import type { FakeNode } from './fakeNode.js'
-import { until, type Running } from './harness.js'
+import { configOf, until, type Running } from './harness.js'
 import { after, PASSWORD, withUsers } from './users.js'
 
 const LOCK = 'v3lockpb.Lock/Lock'
@@ -146,5 +151,39 @@ t.test('a token that is used while another is being renewed is renewed, too', t 
       'both renewed',
     )
     t.equal(asked('meta'), 2, 'each once')
+  }),
+)
+
+t.test('renewals are not read while their client takes no answers', t =>
+  withServer(t, async (caller, server) => {
+    await withUsers(server)
+    const token = String((await login(caller, 'root')).get('token')[0])
+    const edge = createEdge(server.node, edgeLimits(configOf()), SILENT, 1000, null)
+    t.teardown(() => closeEdge(edge))
+    const rpc = REGISTRY.find(each => each.name === 'etcdserverpb.Lease/LeaseKeepAlive') as AnyStream
+    const untaken: (() => void)[] = []
+    const flows: boolean[] = []
+    const stream = openStream(edge, rpc, {
+      meta: {
+        requireLeader: false,
+        clientVersion: '',
+        remote: '',
+        host: '',
+        certificateName: null,
+        session: '',
+        token,
+      },
+      decode: input => input,
+      write: (_response, taken) => void untaken.push(taken),
+      end: error => t.fail(`ended with ${error?.code}`),
+      flow: reading => void flows.push(reading),
+    })
+    const sent = 2 * LIMITS.streamRequestsMax
+    for (let count = 0; count < sent; count++) stream.receive({ ID: 1n })
+    await until(() => untaken.length === sent, 'all answers')
+    t.strictSame(flows, [false], 'paused')
+    for (const take of untaken) take()
+    t.strictSame(flows, [false, true], 'resumed')
+    stream.cancelled()
   }),
 )

@@ -58,6 +58,20 @@ async function within(
   }
 }
 
+type Flow = StreamOut<unknown>['flow']
+
+/** The guard and the handler each pause a stream for their own backlog; it is read only while neither does. */
+function sharedFlow(out: StreamOut<unknown>): { readonly guard: Flow; readonly handler: Flow } {
+  const reads = { guard: true, handler: true }
+  const set = (who: keyof typeof reads, reading: boolean): void => {
+    const before = reads.guard && reads.handler
+    reads[who] = reading
+    const now = reads.guard && reads.handler
+    if (now !== before) out.flow(now)
+  }
+  return { guard: reading => set('guard', reading), handler: reading => set('handler', reading) }
+}
+
 /** The same for streams: every message that the client sends is decided before the handler hears of it. */
 export function openGuarded(
   edge: Edge,
@@ -68,16 +82,17 @@ export function openGuarded(
 ): StreamIn<unknown> {
   let requirement: Requirement = { kind: 'user' }
   const node = guardedNode(edge.node, edge.auth, meta, () => requirement)
-  const inner = rpc.open({ ...edge, node }, out, carry)
+  const flows = sharedFlow(out)
+  const inner = rpc.open({ ...edge, node }, { ...out, flow: flows.handler }, carry)
   let queue: Promise<void> = Promise.resolve()
   let queued = 0
   let over = false
   /** After what came before it. */
   const later = (act: () => Promise<void> | void): void => {
-    if (++queued === LIMITS.streamRequestsMax) out.flow(false)
+    if (++queued === LIMITS.streamRequestsMax) flows.guard(false)
     queue = queue.then(async () => {
       if (!over) await act()
-      if (queued-- === LIMITS.streamRequestsMax) out.flow(true)
+      if (queued-- === LIMITS.streamRequestsMax) flows.guard(true)
     })
   }
   const pass = (message: unknown, needed: Requirement): void => {
