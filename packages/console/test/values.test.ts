@@ -39,3 +39,10 @@ t.test('of a large value the beginning is shown, and that is said', async t => {
   t.equal(odd.text, `a${'ü'.repeat(SHOWN_BYTES / 2 - 1)}`, 'no letter is cut in two')
   t.equal(shownAs(utf8('x'), 'text').note, '')
 })
+
+t.test('deeply nested JSON is not indented without end', async t => {
+  const json = '['.repeat(2_000) + ']'.repeat(2_000)
+  const text = indented(json)
+  t.ok(text.length < 100 * json.length, `${text.length} characters`)
+  t.equal(text.replaceAll(/\s/g, ''), json)
+})

@@ -6,6 +6,9 @@ export type Form = 'text' | 'json' | 'hex'
 /** More of a value is not shown: it would keep the browser busy. */
 export const SHOWN_BYTES = 64 * 1024
 
+/** Deeper levels are not indented further: the spaces of a small value could add up to gigabytes. */
+const INDENTS_MAX = 32
+
 export interface Shown {
   readonly text: string
   /** A sentence about what is left out; '': nothing is. */
@@ -48,7 +51,7 @@ export function shownAs(value: Uint8Array, form: Form): Shown {
  */
 export function indented(json: string): string {
   let depth = 0
-  const line = (): string => `\n${'  '.repeat(depth)}`
+  const line = (): string => `\n${'  '.repeat(Math.min(depth, INDENTS_MAX))}`
   return json.replaceAll(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{[]|[}\]]|,|:|\s+/g, part => {
     if (/^[{[]\s*[}\]]$/.test(part)) return part.replaceAll(/\s/g, '')
     switch (part) {
