@@ -10,10 +10,12 @@ export interface StreamSource {
 }
 
 const RETRY_MS = 250
+/** The watch id in the answer to a progress request, which is meant for all watches of the stream. */
+const ALL_WATCHES = -1n
 
 /**
- * A watch that outlives the servers it is on: it goes on with the revision after the last one it has shown, and
- * drops what it has shown already. Ends after a cancellation; rejects when no server can be reached.
+ * A watch that outlives the servers it is on: it goes on after the last revision that it has shown or that was reported as
+ * progress, and drops what it has shown already. Ends after a cancellation; rejects when no server can be reached.
  */
 export async function* watchResponses(
   source: StreamSource,
@@ -21,14 +23,21 @@ export async function* watchResponses(
   control: WatchControl = { askProgress: null },
 ): AsyncGenerator<pb.WatchResponse, void, undefined> {
   let next = request.start_revision ?? 0
+  let quietUntil = 0
   for (;;) {
     try {
       const stream = await source.stream('etcdserverpb.Watch/Watch')
-      stream.send({ create_request: { ...request, start_revision: next } })
+      const start = quietUntil > 0 ? Math.max(next, quietUntil + 1) : next
+      // Without progress, a quiet watch would resume from its last event, which may have been compacted long ago.
+      stream.send({ create_request: { ...request, start_revision: start, progress_notify: true } })
       control.askProgress = () => stream.send({ progress_request: {} })
       for await (const response of stream) {
         if (response.created && !response.canceled) next ||= (response.header?.revision ?? 0) + 1
-        else {
+        else if (isPeriodicProgress(response)) {
+          quietUntil = Math.max(quietUntil, response.header?.revision ?? 0)
+          if (request.progress_notify === true) yield response
+        } else {
+          if (response.events.length > 0) quietUntil = 0
           const fresh = newerThan(response, next)
           if (fresh !== null) yield fresh
           if (response.canceled) return
@@ -43,6 +52,13 @@ export async function* watchResponses(
     await sleep(RETRY_MS)
   }
 }
+
+/**
+ * Servers send this only to a watch that has caught up. The answer to a progress request is no such promise: older etcds
+ * send it before the events that are still to come.
+ */
+const isPeriodicProgress = ({ events, canceled, watch_id: id }: pb.WatchResponse): boolean =>
+  events.length === 0 && !canceled && id !== ALL_WATCHES
 
 const isRetryable = (error: unknown): error is KvorumError => error instanceof KvorumError && error.retryable
 

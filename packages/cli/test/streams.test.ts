@@ -127,3 +127,42 @@ t.test('renewals fail where waiting does not help', async t => {
   t.has(await renew(NOBODY), { failure: NOBODY, now: 0 }, 'no server was ever reached')
   t.has(await renew([RENEWED, DENIED]), { failure: DENIED, now: 1_000 })
 })
+
+/** The watch id is -1 in the answer to a progress request. */
+const progress = (revision: number, id = 0): object => ({
+  header: { revision: String(revision) },
+  watch_id: String(id),
+})
+
+/** The revision that a watch asks for after these responses and the loss of its server. */
+async function resumed(...responses: object[]) {
+  const { source: streams, sent } = source('etcdserverpb.WatchResponse', [
+    [created(4), ...responses, LOST],
+    [{ canceled: true }],
+  ])
+  const { seen } = await collect(watchResponses(streams, { key: Buffer.from('k') }))
+  return { seen, from: (sent[1]![0] as pb.WatchRequest).create_request?.start_revision }
+}
+
+t.test('a quiet watch resumes from its last progress notification', async t => {
+  t.strictSame(await resumed(progress(20)), { seen: [], from: 21 })
+  t.strictSame(await resumed(progress(20), progress(2)), { seen: [], from: 21 }, 'never from an earlier one')
+})
+
+t.test('progress that is reported ahead of events skips none of them', async t => {
+  t.strictSame(await resumed(progress(20, -1)), { seen: [], from: 5 })
+  t.strictSame(await resumed(progress(20), { events: [event(6)] }), { seen: [6], from: 7 })
+})
+
+t.test('every watch asks for progress notifications, but shows them only on request', async t => {
+  for (const progress_notify of [false, true]) {
+    const { source: streams, sent } = source('etcdserverpb.WatchResponse', [
+      [created(4), progress(8), progress(9, -1), { ...progress(10), canceled: true }],
+    ])
+    const shown: unknown[] = []
+    for await (const { header } of watchResponses(streams, { key: Buffer.from('k'), progress_notify }))
+      shown.push(header?.revision)
+    t.match(sent, [[{ create_request: { progress_notify: true } }]])
+    t.strictSame(shown, progress_notify ? [8, 9, 10] : [9, 10])
+  }
+})
