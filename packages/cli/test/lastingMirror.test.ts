@@ -86,3 +86,10 @@ t.test('with other prefixes, a mirror starts over', async t => {
   destination.keys.set('kvorum/mirrors/m', '{"revision":10,"writer":"an older release"}')
   t.match(await mirror(source, destination, '--prefix=a/'), /ended the watch/, 'and if they are not known')
 })
+
+t.test('a key that would be empty in the destination is skipped', async t => {
+  const destination = storeOf([])
+  const said = await mirror(storeOf(['a/', 'a/1']), destination, '--prefix=a/', '--no-dest-prefix')
+  t.strictSame(copies(destination), ['1'])
+  t.match(said, /The key "a\/" is not copied/)
+})

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { KvorumError } from '@kvorum/client'
+import type { pb } from '@kvorum/protocol'
 import type { Connection } from '#src/connection.js'
 import { Lag } from '#src/mirror/lag.js'
 import { mirror, type MirrorPlan } from '#src/mirror/mirror.js'
@@ -115,4 +116,17 @@ t.test('an empty destination does not mean the default endpoint', async t => {
   t.equal(await run(io, ['make-mirror', '', '--endpoints=here:1', '--name=m', '--replace']), 128)
   t.match(err(), /the destination is empty/)
   t.strictSame(connects, [])
+})
+
+t.test('a key that would be empty in the destination is skipped', async t => {
+  const events = [put('m/', '8'), put('m/b', '8'), { type: 'DELETE', ...put('m/', '9') }]
+  const { io, calls, err } = record({
+    answers: { [RANGE]: { kvs: [pair('m/', '1'), pair('m/a', '2')] } },
+    watch: [{ events }],
+  })
+  await run(io, ['make-mirror', 'there:1', '--endpoints=here:1', '--prefix=m/', '--no-dest-prefix'])
+  const ops = calls.flatMap(({ request }) => (request as Partial<pb.TxnRequest>).success ?? [])
+  const keys = ops.map(op => Buffer.from((op.request_put ?? op.request_delete_range)!.key).toString())
+  t.strictSame(keys, ['a', 'b'])
+  t.equal(err(), 'The key "m/" is not copied, because it would be empty without its prefix.')
 })

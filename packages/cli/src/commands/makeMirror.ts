@@ -3,6 +3,8 @@ import { defineClientCommand } from '../command.js'
 import { DESTINATION_FLAGS, destinationOf, withDestination } from '../destination.js'
 import { FAILED } from '../exitStatus.js'
 import { count, duration, key, text, toggle, type FlagValues } from '../flag.js'
+import { quote } from '../format/quote.js'
+import type { Io } from '../io.js'
 import { ESCAPED_FLAG, givenBytes, keyRange, type RequestedRange } from '../keyRange.js'
 import { mirror, type MirrorPlan } from '../mirror/mirror.js'
 import { runLasting } from '../mirror/runLasting.js'
@@ -58,7 +60,8 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
     const plan = planOf(flags)
     return plan.ok ? withDestination(destination, { plan: plan.value, flags }) : plan
   },
-  run: async (io, globals, { plan, destination, flags }) => {
+  run: async (io, globals, { plan: silent, destination, flags }) => {
+    const plan = reportingSkipped(io, silent)
     const there = await destinationOf(io, globals, destination, flags)
     return withConnection(io, globals, source =>
       withConnection(io, there, async target => {
@@ -66,7 +69,7 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
           const lasting = { name: flags.name, replaces: flags.replace, compareMs: flags['compare-every'] }
           const sides = [
             { connection: source, range: plan.range },
-            { connection: target, range: below(plan.target(givenPrefix(flags))) },
+            { connection: target, range: below(silent.target(givenPrefix(flags))) },
           ] as const
           return runLasting(io, ...sides, { ...plan, ...lasting })
         }
@@ -97,6 +100,19 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
     )
   },
 })
+
+/** The same plan, which says so the first time that it meets the key that cannot be copied. */
+function reportingSkipped(io: Io, plan: MirrorPlan): MirrorPlan {
+  let isReported = false
+  const target = (found: Uint8Array): Uint8Array => {
+    const mapped = plan.target(found)
+    if (mapped.length > 0 || isReported) return mapped
+    isReported = true
+    io.say(`The key ${quote(found)} is not copied, because it would be empty without its prefix.`)
+    return mapped
+  }
+  return { ...plan, target }
+}
 
 const ZERO = Uint8Array.of(0)
 

@@ -4,7 +4,7 @@ import type { WatchControl } from '../connection.js'
 import { Lag, type Sighting } from './lag.js'
 import { byRevision, opOf, reasonOf, sizeOf, TXN_BYTES_MAX, type MirrorPlan, type Told } from './mirror.js'
 import type { Position } from './position.js'
-import { differences, isPosition, type Side } from './reconcile.js'
+import { differences, isCopied, type Side } from './reconcile.js'
 
 type Op = Init<pb.RequestOp>
 
@@ -109,7 +109,7 @@ export class LastingMirror {
         if (response.canceled && response.compact_revision > 0) return
         if (response.canceled) throw new Error(reasonOf(response))
         for (const events of byRevision(response.events)) {
-          const copied = events.filter(({ kv }) => !isPosition(this.#plan.target(kv!.key)))
+          const copied = events.filter(({ kv }) => isCopied(this.#plan.target(kv!.key)))
           await this.#write(
             copied.map(event => opOf(event, this.#plan)),
             events[0]!.kv!.mod_revision,

@@ -10,7 +10,7 @@ export interface MirrorPlan {
   readonly from: number
   /** Of one transaction. */
   readonly opsMax: number
-  /** The key that a key has in the destination. */
+  /** The key that a key has in the destination. Empty: it cannot be stored there, and is skipped. */
   readonly target: (key: Uint8Array) => Uint8Array
 }
 
@@ -31,7 +31,10 @@ export async function mirror(
   told: Told,
 ): Promise<void> {
   const write = (ops: readonly Op[], total: number | null): Promise<void> =>
-    writeAll(destination, ops, plan.opsMax, { ...told, copied: keys => told.copied(keys, total) })
+    writeAll(destination, ops.filter(hasKey), plan.opsMax, {
+      ...told,
+      copied: keys => told.copied(keys, total),
+    })
   const start = plan.from > 0 ? plan.from : (await copyAll(source, plan, write)) + 1
   for await (const response of source.watch({ ...plan.range, start_revision: start })) {
     if (response.canceled) throw new Error(reasonOf(response))
@@ -76,6 +79,8 @@ export const opOf = ({ type, kv }: pb.Event, { target }: MirrorPlan): Op => {
   const key = target(kv!.key)
   return type === 0 ? { request_put: { key, value: kv!.value } } : { request_delete_range: { key } }
 }
+
+const hasKey = (op: Op): boolean => (op.request_put ?? op.request_delete_range)!.key!.length > 0
 
 export function byRevision(events: readonly pb.Event[]): pb.Event[][] {
   const groups: pb.Event[][] = []

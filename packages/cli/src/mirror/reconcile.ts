@@ -22,7 +22,7 @@ export async function* differences(
   target: (key: Uint8Array) => Uint8Array,
   revision: number,
 ): AsyncGenerator<Op, void, undefined> {
-  const wanted = pairsOf(source, revision, key => !isPosition(target(key)))
+  const wanted = pairsOf(source, revision, key => isCopied(target(key)))
   const there = pairsOf(destination, 0, key => !isPosition(key))
   let [want, has] = await Promise.all([wanted.next(), there.next()])
   while (want.done !== true || has.done !== true) {
@@ -40,7 +40,10 @@ export async function* differences(
 }
 
 /** Positions are the destination's own: they are neither copied nor deleted. */
-export const isPosition = (key: Uint8Array): boolean => compareBytes(key.subarray(0, OWN.length), OWN) === 0
+const isPosition = (key: Uint8Array): boolean => compareBytes(key.subarray(0, OWN.length), OWN) === 0
+
+/** Whether the mirror writes this key of the destination. No cluster accepts an empty key. */
+export const isCopied = (target: Uint8Array): boolean => target.length > 0 && !isPosition(target)
 
 /** `revision` 0: as it is at the first page. */
 async function* pairsOf(
