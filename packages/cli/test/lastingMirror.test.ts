@@ -43,8 +43,10 @@ async function mirror(source: Store, destination: Store, ...flags: string[]): Pr
   const { io, err } = record()
   const connect: typeof io.connect = async options => {
     const store = options.endpoints[0] === 'source:1' ? source : destination
-    const call = async (name: string, request: never): Promise<object> =>
-      name.endsWith('Txn') ? txn(store, request) : range(store, request)
+    const call = async (name: string, request: never): Promise<object> => {
+      if (name.endsWith('MemberList')) return { header: { cluster_id: store === source ? 1n : 2n } }
+      return name.endsWith('Txn') ? txn(store, request) : range(store, request)
+    }
     return { ...(await io.connect(options)), call } as Connection
   }
   await run({ ...io, connect }, ['make-mirror', 'there:1', '--endpoints=source:1', '--name=m', ...flags])

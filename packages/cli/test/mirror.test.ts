@@ -130,3 +130,11 @@ t.test('a key that would be empty in the destination is skipped', async t => {
   t.strictSame(keys, ['a', 'b'])
   t.equal(err(), 'The key "m/" is not copied, because it would be empty without its prefix.')
 })
+
+t.test('a mirror starts, with a warning, if it cannot tell whether the clusters are the same', async t => {
+  const denied = new KvorumError('ERR_KV_PERMISSION_DENIED', 'permission denied')
+  const { io, calls, err } = record({ answers: { 'etcdserverpb.Lease/LeaseGrant': denied } })
+  await run(io, ['make-mirror', 'there:1', '--endpoints=here:1'])
+  t.match(err(), /Could not check that the destination is another cluster \(permission denied\)/)
+  t.equal(calls.at(-1)?.name, 'watch')
+})

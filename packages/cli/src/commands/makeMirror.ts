@@ -7,6 +7,7 @@ import { quote } from '../format/quote.js'
 import type { Io } from '../io.js'
 import { ESCAPED_FLAG, givenBytes, keyRange, type RequestedRange } from '../keyRange.js'
 import { mirror, type MirrorPlan } from '../mirror/mirror.js'
+import { checkNotOwnSource } from '../mirror/ownSource.js'
 import { runLasting } from '../mirror/runLasting.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
 import { startProgress } from '../progress.js'
@@ -65,11 +66,14 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
     const there = await destinationOf(io, globals, destination, flags)
     return withConnection(io, globals, source =>
       withConnection(io, there, async target => {
+        const from = givenPrefix(flags)
+        const to = silent.target(from)
+        await checkNotOwnSource(io, source, target, { from, to, name: flags.name })
         if (flags.name !== '') {
           const lasting = { name: flags.name, replaces: flags.replace, compareMs: flags['compare-every'] }
           const sides = [
             { connection: source, range: plan.range },
-            { connection: target, range: below(silent.target(givenPrefix(flags))) },
+            { connection: target, range: below(to) },
           ] as const
           return runLasting(io, ...sides, { ...plan, ...lasting })
         }
