@@ -107,14 +107,16 @@ export function defineClientCommand<Table extends FlagTable, Prepared>(
     prepare: (written, env) => {
       const args = withVariables(flags, inherited, written, env)
       if (!args.ok) return args
-      const globals = args.value.flags as GlobalValues
-      const format = globals['write-out']
-      if (!formats.includes(format))
+      const asked = args.value.flags as GlobalValues
+      const format = asked['write-out']
+      if (!formats.includes(format) && written.given.has('write-out'))
         return rejected(
           `${format} is not an output format of this command; use -w with one of ${formats.join(', ')}`,
           BAD_VALUE,
         )
-      const prepared = spec.prepare(args.value as unknown as Arguments<Table>, env)
+      // A format that is set for all commands applies only to those that have it.
+      const globals: GlobalValues = formats.includes(format) ? asked : { ...asked, 'write-out': 'simple' }
+      const prepared = spec.prepare({ ...args.value, flags: globals } as unknown as Arguments<Table>, env)
       return prepared.ok ? accepted({ prepared: prepared.value, globals }) : prepared
     },
     run: async (io, { prepared, globals }) =>

@@ -178,3 +178,12 @@ t.test('a command with only one output format ignores the format of the shell', 
   t.equal(await run(record({ env: { ETCDCTL_WRITE_OUT: 'json' } }).io, ['export']), 0, 'and of a variable')
   t.equal(await run(record().io, ['export', '-w', 'json']), 4, 'but not its own flag')
 })
+
+t.test('the format of the shell applies only to the commands that have it', async t => {
+  const answers = { 'etcdserverpb.KV/Range': { kvs: [pair('k', 'v')], count: '1' } }
+  const { io, out } = record({ answers, input: 'put k v\nget k\nmember list' })
+  t.equal(await run(io, ['shell', '-w', 'table']), 0)
+  t.match(out(), /^OK\nk\nv\n\+-/)
+  const own = record({ input: 'get k -w table' })
+  t.equal(await run(own.io, ['shell', '-w', 'table']), 4, "the command's own flag is still checked")
+})

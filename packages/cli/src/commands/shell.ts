@@ -21,7 +21,9 @@ const FLAGS = {
 } as const
 
 const DETAILS = `Connection flags and -w are given once, when you start the shell, and apply to every command that does not override
-them. At a terminal: Tab completes commands, flags, keys and other names, Ctrl-C stops the running command, Ctrl-D
+them; a command that does not have that format prints as usual.
+
+At a terminal: Tab completes commands, flags, keys and other names, Ctrl-C stops the running command, Ctrl-D
 exits. Words are quoted as in a POSIX shell, $'\\xff\\n' included; nothing is expanded, and there are no pipes.
 
 From a file or a pipe it runs each line in turn, even after a failure; its status is then that of the first command
