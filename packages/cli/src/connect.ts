@@ -41,7 +41,7 @@ export async function connect(options: ConnectOptions): Promise<Connection> {
       client
         .call(name, request, timeoutMs === undefined ? {} : { timeoutMs })
         .catch(async (error: unknown) => {
-          throw isOverBound(error, options) ? tooLarge(options) : await explained(error, options)
+          throw isOverBound(error, options) ? tooLarge(error, options) : await explained(error, options)
         }),
     rangeStream: request => explainedStream(rangePieces(client, request), options),
     watch: (request, control) => explainedStream(watchResponses(client, request, control), options),
@@ -78,18 +78,17 @@ async function* explainedStream<Value>(
   }
 }
 
-/** Of an answer that it does not take, the gRPC library says the same as a server of a request; only the bound is ours. */
-const isOverBound = (error: unknown, { responseBytesMax: max }: ConnectOptions): boolean =>
-  max > 0 &&
-  error instanceof Error &&
-  /larger than max/.test(error.message) &&
+/** A server refuses an answer above its own limit with the same code, and --max-recv-bytes does not help with that. */
+const isOverBound = (error: unknown, { responseBytesMax: max }: ConnectOptions): error is KvorumError =>
+  error instanceof KvorumError &&
+  error.code === 'ERR_KV_RESPONSE_TOO_LARGE' &&
   error.message.endsWith(`vs ${max})`)
 
-const tooLarge = ({ responseBytesMax }: ConnectOptions): Error =>
-  new KvorumError(
-    'ERR_KV_RESPONSE_TOO_LARGE',
-    `the answer is larger than --max-recv-bytes=${responseBytesMax}; if this was a write, it was still applied`,
-  )
+function tooLarge(cause: KvorumError, { responseBytesMax }: ConnectOptions): KvorumError {
+  const { code, grpcStatus, outcome } = cause
+  const message = `the answer is larger than --max-recv-bytes=${responseBytesMax}`
+  return new KvorumError(code, message, { grpcStatus, outcome, cause })
+}
 
 const say = (facts: object, text: string): void =>
   void process.stderr.write(`${text} ${JSON.stringify(facts)}\n`)
