@@ -19,7 +19,13 @@ export interface ConfigSources {
 }
 
 export type ConfigOutcome =
-  | { readonly kind: 'run'; readonly config: ServerConfig; readonly warnings: readonly string[] }
+  | {
+      readonly kind: 'run'
+      readonly config: ServerConfig
+      readonly warnings: readonly string[]
+      /** The settings that come from a flag, a variable or the file, and not from the defaults. */
+      readonly given: readonly FlagName[]
+    }
   /** Print and exit with 0. */
   | { readonly kind: 'print'; readonly text: string }
   /** Print the sentence and exit with 2. */
@@ -45,8 +51,9 @@ export function loadConfig(sources: ConfigSources): ConfigOutcome {
     if (told !== null) warnings.push(`--${name} ${told}.`)
   }
   const config = values.ok ? validate(values.value) : values
+  const given = [...settings.value.keys()]
   return config.ok
-    ? { kind: 'run', config: config.value, warnings: [...warnings, ...doubtsAbout(config.value)] }
+    ? { kind: 'run', config: config.value, warnings: [...warnings, ...doubtsAbout(config.value)], given }
     : { kind: 'refuse', reason: config.reason }
 }
 
