@@ -8,6 +8,7 @@ import {
   createClusterNode,
   loadConfig,
   startServer,
+  type FlagName,
   type RunningServer,
   type Logger as ServerLogger,
   type ServerConfig,
@@ -24,7 +25,10 @@ export interface NodeOptions {
    * temporary directory that is deleted when it is closed.
    */
   readonly dataDir?: string
-  /** Any flags of `kvorum server`. The node opens no ports unless a flag such as `listen-client-urls` is set. */
+  /**
+   * Any flags of `kvorum server`. The node opens no ports unless a flag such as `listen-client-urls` is set, here or in
+   * the `config-file`.
+   */
   readonly flags?: Flags
   /** Compatible with pino. Default: nothing is logged. */
   readonly logger?: Logger
@@ -174,11 +178,12 @@ export function configOf(flags: Flags): ServerConfig {
       'ERR_KV_INVALID_ARGUMENT',
       outcome.kind === 'refuse' ? outcome.reason : outcome.text,
     )
-  const { config } = outcome
+  const { config, given } = outcome
+  const isSet = (name: FlagName): boolean => name in flags || given.includes(name)
   return {
     ...config,
-    listenClient: 'listen-client-urls' in flags ? config.listenClient : [],
-    listenPeer: 'listen-peer-urls' in flags ? config.listenPeer : [],
+    listenClient: isSet('listen-client-urls') ? config.listenClient : [],
+    listenPeer: isSet('listen-peer-urls') ? config.listenPeer : [],
   }
 }
 

@@ -1,4 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer, type AddressInfo } from 'node:net'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -154,4 +156,24 @@ t.test('two restarts of one node take turns', async t => {
   const [, last] = await Promise.all([cluster.restart(0), cluster.restart(0)])
   t.equal(cluster.nodes[0], last)
   t.equal((await cluster.db.get('k', { timeoutMs: 60_000 }))?.text(), 'v')
+})
+
+t.test('a node listens where its configuration file says, and nowhere else', async t => {
+  const directory = t.testdir()
+  const flags = { 'config-file': join(directory, 'node.yaml') }
+  const configure = (line: string): void =>
+    writeFileSync(flags['config-file'], `data-dir: ${join(directory, 'data')}\n${line}\n`)
+  const addresses = async (): Promise<readonly string[]> => {
+    await using node = await startNode({ flags })
+    return node.addresses
+  }
+  configure('')
+  t.strictSame(await addresses(), [])
+  configure('listen-client-urls: http://127.0.0.1:0')
+  t.match(await addresses(), [/^127\.0\.0\.1:\d+$/])
+  const taken = createServer().listen(0, '127.0.0.1')
+  t.teardown(() => void taken.close())
+  await once(taken, 'listening')
+  configure(`listen-peer-urls: http://127.0.0.1:${(taken.address() as AddressInfo).port}`)
+  await t.rejects(addresses(), { message: /in use/ }, 'it tries to listen for peers')
 })
