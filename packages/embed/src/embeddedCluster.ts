@@ -5,7 +5,7 @@ import { configOf, EmbeddedNode, temporaryFolder, type Flags } from './embeddedN
 import { MemoryNetwork } from './memoryNetwork.js'
 
 export interface ClusterOptions {
-  /** Number of nodes. Default: 3. */
+  /** Number of nodes, at least 1. Default: 3. */
   readonly nodes?: number
   /**
    * The directory in which each node gets its own data directory. Default: a temporary directory that is deleted when
@@ -85,6 +85,11 @@ export class EmbeddedCluster {
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
   const { nodes: count = 3, flags = {}, logger } = options
+  if (!Number.isInteger(count) || count < 1)
+    throw new KvorumError(
+      'ERR_KV_INVALID_ARGUMENT',
+      `nodes must be a whole number of at least 1, not ${count}`,
+    )
   const network = new MemoryNetwork()
   // They tell the members apart; nobody listens there.
   const members = Array.from({ length: count }, (_, at) => [`node-${at}`, `http://node-${at}:2380`] as const)

@@ -177,3 +177,10 @@ t.test('a node listens where its configuration file says, and nowhere else', asy
   configure(`listen-peer-urls: http://127.0.0.1:${(taken.address() as AddressInfo).port}`)
   await t.rejects(addresses(), { message: /in use/ }, 'it tries to listen for peers')
 })
+
+t.test('a cluster needs a whole number of nodes, and at least one', async t => {
+  for (const nodes of [0, -1, 1.5, NaN]) {
+    const closed = startCluster({ nodes }).then(cluster => cluster.close())
+    await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message: /at least 1/ })
+  }
+})
