@@ -25,6 +25,9 @@ export interface LiveConfigEvents<Config> {
 }
 
 const AGAIN_MS = 1_000
+const CHECK_MS = 10_000
+
+const isClosed = (error: unknown): boolean => error instanceof KvorumError && error.code === 'ERR_KV_CLOSED'
 
 /**
  * Configuration that reloads automatically. Read `config.current` wherever you need it, and listen for `change` to
@@ -37,7 +40,7 @@ export class LiveConfig<Config> extends EventEmitter<LiveConfigEvents<Config>> {
   readonly #closing = new AbortController()
   #current: { readonly config: Config } | null
   #revision = 0
-  #ended: Promise<void> = Promise.resolve()
+  #ended: Promise<unknown> = Promise.resolve()
 
   private constructor(db: Keyspace, options: LiveConfigOptions<Config>) {
     super()
@@ -55,7 +58,9 @@ export class LiveConfig<Config> extends EventEmitter<LiveConfigEvents<Config>> {
       live.#current = { config: options.parse(entry.json()) }
       live.#revision = entry.modRevision
     }
-    live.#ended = live.#follow()
+    // Following also ends when the client is closed, and the checks end with it.
+    const following = live.#follow().finally(() => live.#closing.abort())
+    live.#ended = Promise.all([following, live.#check()])
     return live
   }
 
@@ -80,9 +85,23 @@ export class LiveConfig<Config> extends EventEmitter<LiveConfigEvents<Config>> {
         for await (const [entry] of this.#db.view({ key: this.#options.key }, { signal })) this.#take(entry)
         return
       } catch (error) {
-        if (signal.aborted || (error instanceof KvorumError && error.code === 'ERR_KV_CLOSED')) return
+        if (signal.aborted || isClosed(error)) return
         this.emit('problem', error)
         await sleep(this.#db.clock, AGAIN_MS, signal).catch(() => undefined)
+      }
+    }
+  }
+
+  /** A running view reconnects silently for as long as it takes, so only a read shows that the cluster is unreachable. */
+  async #check(): Promise<void> {
+    const { signal } = this.#closing
+    for (;;) {
+      try {
+        await sleep(this.#db.clock, CHECK_MS, signal)
+        await this.#db.get(this.#options.key, { signal })
+      } catch (error) {
+        if (signal.aborted || isClosed(error)) return
+        this.emit('problem', error)
       }
     }
   }

@@ -77,3 +77,24 @@ t.test('the newest value arrives, whatever happens on the way', async t => {
     })
   }
 })
+
+t.test('a cluster that goes away later is reported, until it is back', async t => {
+  await simulate({ seed: 3 }, async ({ db, connect, clock, faults }) => {
+    const config = await LiveConfig.open(connect(), { key: KEY, parse, fallback: { colour: 'grey' } })
+    const problems: unknown[] = []
+    config.on('problem', error => problems.push(error))
+    await db.put(KEY, '{"colour":"blue"}')
+    await clock.sleep(30_000)
+    t.equal(problems.length, 0)
+    for (const node of faults.nodes) faults.crash(node)
+    await clock.sleep(60_000)
+    t.match(problems, [{ code: /^ERR_KV_/ }])
+    t.equal(config.current.colour, 'blue')
+    faults.heal()
+    await clock.sleep(30_000)
+    problems.length = 0
+    await clock.sleep(30_000)
+    t.equal(problems.length, 0)
+    await config.close()
+  })
+})
