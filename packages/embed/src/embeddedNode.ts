@@ -168,6 +168,7 @@ const serverLogger = (logger: Logger): ServerLogger => ({
  * @internal
  */
 export function configOf(flags: Flags): ServerConfig {
+  checkFileIsAlone(flags)
   const outcome = loadConfig({
     argv: Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
     environment: {},
@@ -185,6 +186,16 @@ export function configOf(flags: Flags): ServerConfig {
     listenClient: isSet('listen-client-urls') ? config.listenClient : [],
     listenPeer: isSet('listen-peer-urls') ? config.listenPeer : [],
   }
+}
+
+/** A server only warns about such flags. A program would not notice that its data goes to another directory. */
+function checkFileIsAlone(flags: Flags): void {
+  const ignored = Object.keys(flags).filter(name => name !== 'config-file')
+  if (!('config-file' in flags) || ignored.length === 0) return
+  throw new KvorumError(
+    'ERR_KV_INVALID_ARGUMENT',
+    `a config-file replaces all other settings, so ${ignored.join(', ')} would be ignored; use only the file, or only flags`,
+  )
 }
 
 /**

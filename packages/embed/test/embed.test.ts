@@ -168,6 +168,9 @@ t.test('a node listens where its configuration file says, and nowhere else', asy
     return node.addresses
   }
   configure('')
+  const ignored = { code: 'ERR_KV_INVALID_ARGUMENT', message: /would be ignored/ }
+  await t.rejects(startNode({ flags, dataDir: join(directory, 'other') }), ignored)
+  await t.rejects(startCluster({ flags }), ignored)
   t.strictSame(await addresses(), [])
   configure('listen-client-urls: http://127.0.0.1:0')
   t.match(await addresses(), [/^127\.0\.0\.1:\d+$/])
