@@ -6,7 +6,7 @@ import type { Logger } from '../logging.js'
 import { StartError } from '../wiring.js'
 import { readKeyFile } from './keyFile.js'
 import { ENCRYPTED_LEVEL } from './encryptLog.js'
-import { nameOf, readDataKeys, wrap, writeWrapped } from './wrappedKeys.js'
+import { nameOf, readDataKeys, stampOfDataKeys, wrap, writeWrapped } from './wrappedKeys.js'
 
 const LOOK_MS = 2_000
 
@@ -27,7 +27,10 @@ export class DataKeys {
   /** The first key in the file. */
   #master: Uint8Array
   #seen: string
+  /** Of the saved data keys when they were read; null once this process has begun to save its own. */
+  #stamp: string | null
   #complaint: string | null = null
+  #isSaved = false
   #closed = false
   #timer: NodeJS.Timeout | undefined
 
@@ -38,6 +41,7 @@ export class DataKeys {
     this.#keys = opened.keys
     this.#master = opened.master
     this.#seen = opened.seen
+    this.#stamp = opened.stamp
     this.cipher = new DiskCipher(opened.keys.at(-1)!, opened.keys.slice(0, -1))
   }
 
@@ -46,6 +50,7 @@ export class DataKeys {
     const seen = signatureOf(file)
     const masters = await readKeyFile(file)
     if (!masters.ok) throw new StartError(masters.reason)
+    const stamp = await stampOfDataKeys(store)
     const keys = await readDataKeys(store, masters.value).catch((error: Error) => {
       throw new StartError(`${error.message}: put back one of them, or replace this member.`)
     })
@@ -57,12 +62,21 @@ export class DataKeys {
       keys: [...keys, newKey(keys)],
       master: masters.value[0]!,
       seen,
+      stamp,
     })
   }
 
-  /** To be called before anything is encrypted: what is encrypted with a key that is not kept is lost. */
+  /**
+   * To be called before anything is encrypted: what is encrypted with a key that is not kept is lost. The caller keeps other
+   * processes out of the directory. Rejects with a StartError if one has saved keys since these were read.
+   */
   async save(): Promise<void> {
+    if (this.#isSaved) return
+    if (this.#stamp !== null && this.#stamp !== (await stampOfDataKeys(this.#store)))
+      throw new StartError(`Another process used ${this.#store} during this start. Start again.`)
+    this.#stamp = null
     await save(this.#store, this.#keys, this.#master)
+    this.#isSaved = true
     this.#timer = setTimeout(() => void this.#look(), LOOK_MS).unref()
   }
 
@@ -128,6 +142,7 @@ interface Opened {
   readonly keys: readonly DataKey[]
   readonly master: Uint8Array
   readonly seen: string
+  readonly stamp: string
 }
 
 const newKey = (known: readonly DataKey[]): DataKey => ({

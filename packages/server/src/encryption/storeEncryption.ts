@@ -21,6 +21,13 @@ export interface EncryptedPlaces {
   readonly removed: string
 }
 
+/** What has to be done in the data directory before its state store is encrypted, and needs the store's lock. */
+export interface Preparations {
+  readonly saveKeys: () => Promise<void>
+  /** The log first: then no release that knows nothing of encryption opens the directory. */
+  readonly encryptLog: () => Promise<void>
+}
+
 const newPlace = ({ state }: EncryptedPlaces): string => `${state}-encrypting`
 
 /**
@@ -33,27 +40,28 @@ export class StoreEncryption {
   readonly #cipher: DiskCipher
   readonly #options: Partial<LevelOptions>
   readonly #logger: Logger
-  /** The log first: then no release that knows nothing of encryption opens the directory. */
-  readonly #encryptLog: () => Promise<void>
+  readonly #prepare: Preparations
 
   constructor(
     places: EncryptedPlaces,
     cipher: DiskCipher,
     options: Partial<LevelOptions>,
     logger: Logger,
-    encryptLog: () => Promise<void>,
+    prepare: Preparations,
   ) {
     this.#places = places
     this.#cipher = cipher
     this.#options = options
     this.#logger = logger
-    this.#encryptLog = encryptLog
+    this.#prepare = prepare
   }
 
   /** Takes the engine over; rejects with what it rejects with, or with a StartError. */
   async over(level: LevelEngine): Promise<StateEngine> {
-    if ((await EncryptedEngine.isIn(level)) || (await isEmpty(level))) return this.#decrypting(level)
-    await this.#encryptLog()
+    if (await EncryptedEngine.isIn(level)) return this.#reopen(level)
+    await this.#prepare.saveKeys()
+    if (await isEmpty(level)) return this.#decrypting(level)
+    await this.#prepare.encryptLog()
     this.#logger.info({ directory: this.#places.state }, 'Encrypting the state store')
     const { lastStart } = level.found
     await this.#copy(level, lastStart)
@@ -63,6 +71,13 @@ export class StoreEncryption {
     await finishEncrypting(this.#places)
     this.#logger.info({ directory: this.#places.state }, 'The state store is encrypted')
     return this.#decrypting(await LevelEngine.open(this.#places.state, this.#options))
+  }
+
+  /** Keys that do not open the store are not saved: they would take the place of the right ones. */
+  async #reopen(level: LevelEngine): Promise<StateEngine> {
+    const engine = await this.#decrypting(level)
+    await this.#prepare.saveKeys()
+    return engine
   }
 
   async #decrypting(level: LevelEngine): Promise<StateEngine> {

@@ -38,6 +38,10 @@ export async function readDataKeys(
   return null
 }
 
+/** Changes whenever somebody saves data keys. */
+export const stampOfDataKeys = async (store: string): Promise<string> =>
+  JSON.stringify(await Promise.all(NAMES.map(name => textOf(join(store, name)).catch(String))))
+
 const textOf = (path: string): Promise<string | null> =>
   readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null

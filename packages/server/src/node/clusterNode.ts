@@ -37,7 +37,7 @@ import {
 } from '@kvorum/storage'
 import { openDataKeys, type DataKeys } from '../encryption/dataKeys.js'
 import { ENCRYPTED_LEVEL, encryptLog } from '../encryption/encryptLog.js'
-import { finishEncrypting, StoreEncryption } from '../encryption/storeEncryption.js'
+import { finishEncrypting, StoreEncryption, type Preparations } from '../encryption/storeEncryption.js'
 import { DeadMembers } from '../replacement/deadMembers.js'
 import { isRestoring } from '../snapshot/restore.js'
 import { StartError, type NodeSetup } from '../wiring.js'
@@ -100,12 +100,14 @@ async function createWith(
   const glance = await glanceAtLog(glancedDisk, known)
   await glancedDisk.close()
   if (glance.later !== null) throw new StartError(`${glance.later}${lowered(setup.config.level)}`)
-  await writeWithReserve(places.reserves, async () => keys?.save())
   const { writeBufferBytes } = roomNeedsOf((await fileSystemOf(dataDir)).bytes)
   const options = { writeBufferBytes }
-  const ofLog = (): Promise<void> => encryptLog(places.log, known)
+  const prepare: Preparations = {
+    saveKeys: () => writeWithReserve(places.reserves, async () => keys?.save()),
+    encryptLog: () => encryptLog(places.log, known),
+  }
   const encryption =
-    cipher === null ? null : new StoreEncryption(places, cipher, options, setup.logger, ofLog)
+    cipher === null ? null : new StoreEncryption(places, cipher, options, setup.logger, prepare)
   const lastStart = glance.recovered?.kind === 'recovered' ? glance.recovered.boot?.boot : undefined
   const engine = await openState(places, options, setup.logger, Date.now(), encryption, lastStart)
   if (await moveLog(directory, setup.config.walDir))

@@ -1,0 +1,84 @@
+import { randomBytes } from 'node:crypto'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import type { KvNode } from '@kvorum/model'
+import { createClusterNode, nodeSetup, SILENT } from '@kvorum/server'
+import { DataKeys } from '#src/encryption/dataKeys.js'
+import { freePort } from './freePort.js'
+import { configOf, until } from './harness.js'
+import { countKeys, putKey } from './memberCalls.js'
+
+t.setTimeout(180_000)
+
+interface Member {
+  readonly store: string
+  readonly keyFile: string
+  readonly start: (options?: { readonly plain: boolean }) => Promise<KvNode>
+}
+
+async function memberOf(t: Test): Promise<Member> {
+  const folder = t.testdir({ key: randomBytes(32).toString('hex') })
+  const [dataDir, keyFile] = [join(folder, 'data'), join(folder, 'key')]
+  const peer = `http://127.0.0.1:${await freePort()}`
+  const flags = [
+    '--name=n',
+    `--data-dir=${dataDir}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-cluster=n=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
+    '--election-timeout=100',
+    '--heartbeat-interval=20',
+  ]
+  const start: Member['start'] = async options => {
+    const config = configOf(
+      ...flags,
+      ...(options?.plain === true ? [] : [`--encryption-key-file=${keyFile}`]),
+    )
+    const node = await createClusterNode(nodeSetup(config, SILENT, reason => void t.fail(reason)))
+    await until(() => node.status().ready, 'the node')
+    return node
+  }
+  return { store: join(dataDir, 'store-0'), keyFile, start }
+}
+
+async function writeAndStop(node: KvNode): Promise<void> {
+  await putKey(node, 'customer', Buffer.from('Ada Lovelace'))
+  await node.stop()
+}
+
+async function countAndStop(node: KvNode): Promise<number | string> {
+  const count = await countKeys(node)
+  await node.stop()
+  return count
+}
+
+t.test('a second start leaves the data keys of a running member alone', async t => {
+  const { store, start } = await memberOf(t)
+  const node = await start()
+  const kept = (): string => readFileSync(join(store, 'encryption-keys.json'), 'utf8')
+  const before = kept()
+  await t.rejects(start(), { name: 'StartError' })
+  t.equal(kept(), before)
+  await node.stop()
+})
+
+t.test('a start that was overtaken by another does not overwrite its data key', async t => {
+  const { store, keyFile, start } = await memberOf(t)
+  const slow = await DataKeys.open(store, keyFile, SILENT)
+  await writeAndStop(await start())
+  await t.rejects(slow.save(), { name: 'StartError', message: /Another process/ })
+  slow.close()
+  t.equal(await countAndStop(await start()), 1)
+})
+
+t.test('data keys that were missing at one start can be put back', async t => {
+  const { store, start } = await memberOf(t)
+  await writeAndStop(await start())
+  const copy = join(store, 'encryption-keys-copy.json')
+  const saved = readFileSync(copy)
+  for (const file of [copy, join(store, 'encryption-keys.json')]) rmSync(file)
+  await t.rejects(start(), { name: 'StartError' })
+  writeFileSync(copy, saved)
+  t.equal(await countAndStop(await start()), 1)
+})
