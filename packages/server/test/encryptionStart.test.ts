@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
@@ -81,4 +81,19 @@ t.test('data keys that were missing at one start can be put back', async t => {
   await t.rejects(start(), { name: 'StartError' })
   writeFileSync(copy, saved)
   t.equal(await countAndStop(await start()), 1)
+})
+
+const readableIn = (folder: string): string[] =>
+  readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter(entry => entry.isFile())
+    .map(entry => join(entry.parentPath, entry.name))
+    .filter(file => readFileSync(file).includes('Lovelace'))
+
+t.test('the readable store is removed though the start that encrypted it was cut off', async t => {
+  const { store, start } = await memberOf(t)
+  await writeAndStop(await start())
+  mkdirSync(join(store, 'state-removed'))
+  writeFileSync(join(store, 'state-removed', '000003.log'), 'Ada Lovelace')
+  t.equal(await countAndStop(await start()), 1)
+  t.same(readableIn(store), [])
 })

@@ -77,6 +77,8 @@ export class StoreEncryption {
   async #reopen(level: LevelEngine): Promise<StateEngine> {
     const engine = await this.#decrypting(level)
     await this.#prepare.saveKeys()
+    // The unencrypted store, if the start that replaced it was cut off.
+    await rm(this.#places.removed, { recursive: true, force: true })
     return engine
   }
 
