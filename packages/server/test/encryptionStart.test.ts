@@ -97,3 +97,11 @@ t.test('the readable store is removed though the start that encrypted it was cut
   t.equal(await countAndStop(await start()), 1)
   t.same(readableIn(store), [])
 })
+
+t.test('the log is encrypted though the state store has to be built anew', async t => {
+  const { store, start } = await memberOf(t)
+  await writeAndStop(await start({ plain: true }))
+  rmSync(join(store, 'state'), { recursive: true })
+  t.equal(await countAndStop(await start()), 1)
+  t.same(readableIn(store), [])
+})

@@ -20,6 +20,8 @@ const LOOK_MS = 2_000
  */
 export class DataKeys {
   readonly cipher: DiskCipher
+  /** No earlier start has saved a data key here. */
+  readonly isFirst: boolean
   readonly #store: string
   readonly #file: string
   readonly #logger: Logger
@@ -42,6 +44,7 @@ export class DataKeys {
     this.#master = opened.master
     this.#seen = opened.seen
     this.#stamp = opened.stamp
+    this.isFirst = opened.keys.length === 1
     this.cipher = new DiskCipher(opened.keys.at(-1)!, opened.keys.slice(0, -1))
   }
 

@@ -23,6 +23,8 @@ export interface EncryptedPlaces {
 
 /** What has to be done in the data directory before its state store is encrypted, and needs the store's lock. */
 export interface Preparations {
+  /** Whether this is the first start with encryption. */
+  readonly isFirst: boolean
   readonly saveKeys: () => Promise<void>
   /** The log first: then no release that knows nothing of encryption opens the directory. */
   readonly encryptLog: () => Promise<void>
@@ -60,8 +62,10 @@ export class StoreEncryption {
   async over(level: LevelEngine): Promise<StateEngine> {
     if (await EncryptedEngine.isIn(level)) return this.#reopen(level)
     await this.#prepare.saveKeys()
-    if (await isEmpty(level)) return this.#decrypting(level)
-    await this.#prepare.encryptLog()
+    const hasRows = !(await isEmpty(level))
+    // A store that is built anew is empty, but its log is not.
+    if (hasRows || this.#prepare.isFirst) await this.#prepare.encryptLog()
+    if (!hasRows) return this.#decrypting(level)
     this.#logger.info({ directory: this.#places.state }, 'Encrypting the state store')
     const { lastStart } = level.found
     await this.#copy(level, lastStart)

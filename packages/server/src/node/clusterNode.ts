@@ -103,6 +103,7 @@ async function createWith(
   const { writeBufferBytes } = roomNeedsOf((await fileSystemOf(dataDir)).bytes)
   const options = { writeBufferBytes }
   const prepare: Preparations = {
+    isFirst: keys?.isFirst === true,
     saveKeys: () => writeWithReserve(places.reserves, async () => keys?.save()),
     encryptLog: () => encryptLog(places.log, known),
   }
