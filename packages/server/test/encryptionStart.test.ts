@@ -4,7 +4,11 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
 import { createClusterNode, nodeSetup, SILENT } from '@kvorum/server'
+import { EngineError, LevelEngine } from '@kvorum/storage'
 import { DataKeys } from '#src/encryption/dataKeys.js'
+import { passingCipher } from '#src/encryption/passingCipher.js'
+import { StoreEncryption } from '#src/encryption/storeEncryption.js'
+import { isDamage, statePlaces } from '#src/node/stateStore.js'
 import { freePort } from './freePort.js'
 import { configOf, until } from './harness.js'
 import { countKeys, putKey } from './memberCalls.js'
@@ -104,4 +108,28 @@ t.test('the log is encrypted though the state store has to be built anew', async
   rmSync(join(store, 'state'), { recursive: true })
   t.equal(await countAndStop(await start()), 1)
   t.same(readableIn(store), [])
+})
+
+t.test('damage that is found while the store is encrypted is reported as damage', async t => {
+  const places = statePlaces(t.testdir())
+  const written = await LevelEngine.open(places.state)
+  const rows = Array.from({ length: 2000 }, (_, at) => ({
+    key: Buffer.from(`k${at}`),
+    value: randomBytes(500),
+  }))
+  await written.batch(rows, { sync: true })
+  await written.close()
+  // Opening it turns its journal into a table.
+  await (await LevelEngine.open(places.state)).close()
+  const table = join(
+    places.state,
+    readdirSync(places.state).find(name => name.endsWith('.ldb'))!,
+  )
+  writeFileSync(table, readFileSync(table).fill(0xff, 300_000, 320_000))
+  const prepare = { isFirst: true, saveKeys: async () => undefined, encryptLog: async () => undefined }
+  const level = await LevelEngine.open(places.state)
+  const encryption = new StoreEncryption(places, passingCipher(), {}, SILENT, prepare)
+  const error = await encryption.over(level).catch((thrown: unknown) => thrown)
+  await level.close()
+  t.ok(error instanceof EngineError && isDamage(error), String(error))
 })

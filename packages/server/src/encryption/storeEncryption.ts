@@ -13,7 +13,6 @@ import {
   type StateEngine,
 } from '@kvorum/storage'
 import type { Logger } from '../logging.js'
-import { StartError } from '../wiring.js'
 
 /** Where a state store is, and where it is written anew while it is being encrypted. */
 export interface EncryptedPlaces {
@@ -108,8 +107,11 @@ export class StoreEncryption {
       await level.close()
       await rm(place, { recursive: true, force: true })
       if (!(error instanceof EngineError)) throw error
-      throw new StartError(
+      // With its cause: if that is damage, whoever opens the store builds it anew.
+      throw new EngineError(
+        error.code,
         `The state store cannot be encrypted: ${error.message} It needs as much free space as it has data.`,
+        { cause: error },
       )
     }
   }
