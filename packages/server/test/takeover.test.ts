@@ -288,3 +288,20 @@ t.test('what is no directory of an etcd', async t => {
   const { take, directory } = rig(t, {})
   await t.rejects(take({ file: directory }), { message: /is not the data directory of an etcd/ })
 })
+
+t.test('a transaction that etcd applies and kvorum cannot is not skipped', async t => {
+  const key = Buffer.from('k')
+  const put = { request_put: { key, value: Buffer.from('acknowledged') } }
+  const cases = {
+    'a put into what it deletes': [{ request_delete_range: { key, range_end: Buffer.of(0) } }, put],
+    'an unknown sort order': [put, { request_range: { key, sort_order: 7 } }],
+  }
+  for (const [what, success] of Object.entries(cases))
+    await t.test(what, async t => {
+      const bytes = log().entry(5, 1, { txn: { success } }).bytes()
+      await t.rejects(rig(t, { 'snap/db': databaseAt(3), [FIRST]: bytes }).take(), {
+        name: 'SnapshotError',
+        message: /Entry 5 .* cannot be applied by kvorum .*etcdctl snapshot save/,
+      })
+    })
+})

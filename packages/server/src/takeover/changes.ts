@@ -3,6 +3,7 @@ import {
   leaseId,
   MalformedError,
   nodeId,
+  type ErrorCode,
   type MemberAlarm,
   type Op,
   type Result,
@@ -17,6 +18,8 @@ import { SnapshotError } from '../snapshot/sourceFile.js'
 /** What an entry of etcd's log does to the data, in kvorum's words. */
 export type Change =
   | { readonly kind: 'nothing' }
+  /** A write that etcd accepts and kvorum does not. */
+  | { readonly kind: 'unsupported'; readonly code: ErrorCode }
   /** `attaches`: all keys of the lease in it have to be writable by the user. */
   | {
       readonly kind: 'shard'
@@ -105,8 +108,8 @@ const shard = (command: ShardCommand, attaches = false): Change => ({
 })
 
 function write(op: Result<Op>, attaches: boolean): Change {
-  // What cannot be converted was refused by etcd, too.
-  if (!op.ok) return NOTHING
+  // etcd checks the form of a request before it logs it, so it has accepted this one.
+  if (!op.ok) return { kind: 'unsupported', code: op.error.code }
   return {
     kind: 'shard',
     command: { kind: 'write', op: op.value },

@@ -42,6 +42,8 @@ export async function replayEntry(replay: Replay, logged: LoggedChange, index: n
   switch (change.kind) {
     case 'nothing':
       return
+    case 'unsupported':
+      throw tooMuch(index, change.code)
     case 'shard':
       return applyToShard(replay, change, sender, index)
     case 'auth':
@@ -110,7 +112,6 @@ async function applyAuth(replay: Replay, command: AuthCommand, sender: Sender, i
 const REFUSED: ReadonlySet<ErrorCode> = new Set([
   'compacted',
   'corrupt',
-  'duplicateKey',
   'futureRevision',
   'keyNotFound',
   'leaseExists',
@@ -133,4 +134,7 @@ export async function carryOut(
 }
 
 const tooMuch = (index: number, code: ErrorCode): SnapshotError =>
-  new SnapshotError(`Entry ${index} of etcd's log cannot be applied by kvorum (${code}).`)
+  new SnapshotError(
+    `Entry ${index} of etcd's log cannot be applied by kvorum (${code}). ` +
+      'Start etcd again, run "etcdctl snapshot save", and restore that file instead.',
+  )
