@@ -305,3 +305,11 @@ t.test('a transaction that etcd applies and kvorum cannot is not skipped', async
       })
     })
 })
+
+t.test('a lease that etcd refused for its TTL is not granted', async t => {
+  const bytes = log()
+    .entry(5, 1, { lease_grant: { ID: 1n, TTL: 9_000_000_000 } })
+    .entry(6, 1, { lease_grant: { ID: 2n, TTL: 9_000_000_001 } })
+    .bytes()
+  t.match(await rig(t, { 'snap/db': databaseAt(3), [FIRST]: bytes }).take(), { leases: 1 })
+})

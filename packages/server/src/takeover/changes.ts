@@ -1,6 +1,7 @@
 import {
   EMPTY,
   leaseId,
+  LIMITS,
   MalformedError,
   nodeId,
   type ErrorCode,
@@ -94,11 +95,14 @@ function dataChange(request: pb.InternalRaftRequest): Change | null {
   // etcd does not look at the leases in a transaction.
   if (txn !== null) return write(toTxnOp(txn), false)
   if (compaction !== null) return shard({ kind: 'compact', revision: Math.max(0, compaction.revision) })
-  if (lease_grant !== null)
-    return shard({ kind: 'leaseGrant', id: leaseId(lease_grant.ID), ttl: Math.max(0, lease_grant.TTL) })
+  if (lease_grant !== null) return leaseGrant(lease_grant)
   if (lease_revoke !== null) return shard({ kind: 'leaseRevoke', id: leaseId(lease_revoke.ID) }, true)
   return alarm === null ? null : alarmChange(alarm)
 }
+
+/** etcd logs a grant before it looks at the TTL, and has the same limit. */
+const leaseGrant = ({ ID, TTL }: pb.LeaseGrantRequest): Change =>
+  TTL > LIMITS.leaseTtlMax ? NOTHING : shard({ kind: 'leaseGrant', id: leaseId(ID), ttl: Math.max(0, TTL) })
 
 const shard = (command: ShardCommand, attaches = false): Change => ({
   kind: 'shard',
