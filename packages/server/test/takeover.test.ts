@@ -313,3 +313,27 @@ t.test('a lease that etcd refused for its TTL is not granted', async t => {
     .bytes()
   t.match(await rig(t, { 'snap/db': databaseAt(3), [FIRST]: bytes }).take(), { leases: 1 })
 })
+
+t.test('damage is not taken for the end of the log where synced writes follow', async t => {
+  const value = 'v'.repeat(3000)
+  const at = log().bytes(0).length
+  const oneWrite = (): LogWriter => log().put(5, 1, value).put(6, 1, 'v7').committed(5)
+  const damages: Record<string, (bytes: Buffer) => Buffer> = {
+    'a sector of zeros': bytes => bytes.fill(0, 1024, 1536),
+    'a length of zero': bytes => bytes.fill(0, at, at + 8),
+    'a length beyond the file': bytes => flipped(bytes, at + 3),
+  }
+  for (const [what, damage] of Object.entries(damages)) {
+    await t.test(what, async t => {
+      const bytes = damage(oneWrite().put(7, 1, 'v8').bytes())
+      await t.rejects(rig(t, { 'snap/db': databaseAt(3), [FIRST]: bytes }).take(), {
+        name: 'SnapshotError',
+        message: new RegExp(`is damaged at byte ${at}\\..*--skip-hash-check`),
+      })
+    })
+    await t.test(`${what}, in the last write, which nobody was told of`, async t => {
+      const taken = await rig(t, { 'snap/db': databaseAt(3), [FIRST]: damage(oneWrite().bytes()) }).take()
+      t.same(taken.keys, ['k=v5@5'])
+    })
+  }
+})

@@ -70,16 +70,20 @@ export class LogFile {
     for (let at = 0; at < size;) {
       const head = await this.#read(at, Math.min(LENGTH_BYTES, size - at))
       const frame = head.length < LENGTH_BYTES ? null : frameOf(head)
-      if (frame?.bytes === 0) return false
+      if (frame?.bytes === 0) {
+        if (await this.#wasSynced(at, size)) throw this.#damaged(at)
+        return false
+      }
       const place = { at: at + LENGTH_BYTES, bytes: frame?.bytes ?? 0 }
       const end = place.at + place.bytes + (frame?.padding ?? 0)
       if (frame === null || end > size || place.bytes > LIMITS.etcdRecordBytesMax) {
-        if (isLast) return true
+        if (isLast && !(await this.#wasSynced(at, size))) return true
         throw this.#damaged(at)
       }
       const record = checked(await this.#read(place.at, place.bytes), chain)
       if (record === null) {
-        if (isLast && hasEmptySector(await this.#read(place.at, end - place.at), place.at)) return true
+        const mayBeTorn = isLast && hasEmptySector(await this.#read(place.at, end - place.at), place.at)
+        if (mayBeTorn && !(await this.#wasSynced(at, size))) return true
         throw this.#damaged(at)
       }
       yield { ...place, kind: record.type, data: record.data }
@@ -91,6 +95,17 @@ export class LogFile {
   /** The data of a record that has been checked before. */
   async data({ at, bytes }: RecordPlace): Promise<Uint8Array> {
     return RECORD_CODEC.decode(await this.#read(at, bytes)).data
+  }
+
+  /**
+   * Whether the frame at `at` was once whole on disk. etcd writes entries, then its state, and syncs before it writes
+   * anything else. So a record behind such a pair proves that everything before the pair was synced.
+   */
+  async #wasSynced(at: number, size: number): Promise<boolean> {
+    const kinds = kindsIn(await readAt(this.#handle, at, Math.min(size - at, LIMITS.etcdRecordBytesMax)))
+    return kinds.some(
+      (kind, i) => kind === RECORD.entry && kinds[i + 1] === RECORD.state && i + 2 < kinds.length,
+    )
   }
 
   async #read(at: number, bytes: number): Promise<Buffer> {
@@ -109,6 +124,25 @@ export class LogFile {
 function frameOf(head: Buffer): { bytes: number; padding: number } {
   const bytes = head.readUIntLE(0, 6) + head[6]! * 2 ** 48
   return { bytes, padding: head[7]! >= 0x80 ? head[7]! & 7 : 0 }
+}
+
+const KINDS: readonly number[] = Object.values(RECORD)
+
+/** Of the records that can be made out behind the first frame, whose length is not trusted. Frames begin at multiples of 8. */
+function kindsIn(bytes: Buffer): number[] {
+  const kinds: number[] = []
+  for (let at = LENGTH_BYTES; at + LENGTH_BYTES <= bytes.length; at += LENGTH_BYTES) {
+    if (bytes.readUInt32LE(at) === 0) continue
+    const from = at + LENGTH_BYTES
+    const frame = frameOf(bytes.subarray(at, from))
+    const length = frame.bytes + frame.padding
+    if (length % LENGTH_BYTES !== 0 || from + length > bytes.length) continue
+    const record = decoded(bytes.subarray(from, from + frame.bytes))
+    if (record === null || !KINDS.includes(record.type)) continue
+    kinds.push(record.type)
+    at += length
+  }
+  return kinds
 }
 
 /** Null: the bytes are no record, or not the one that was written. */
