@@ -36,8 +36,11 @@ export function startingOver(
   }
 }
 
+/** The data directory may hold a user's files, too. */
+const SET_ASIDE = new RegExp(`^${REPLACED}[-\\dT.]+Z$`)
+
 export const replacedStores = (dataDir: string): string[] =>
-  readdirSync(dataDir).filter(name => name.startsWith(REPLACED))
+  readdirSync(dataDir).filter(name => SET_ASIDE.test(name))
 
 /** Before anything in the data directory is opened. */
 export async function setUnusableAside(dataDir: string, logger: Logger): Promise<void> {
