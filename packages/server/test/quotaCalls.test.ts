@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { Metadata } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
-import { codec, pb, type CallStatus, type MessageName } from '@kvorum/protocol'
+import { codec, pb, type CallStatus, type Init, type MessageName } from '@kvorum/protocol'
 import { bytes, Caller, fails } from './caller.js'
 import { until, type Running } from './harness.js'
 import { ask, withHistory } from './keys.js'
@@ -171,4 +171,27 @@ t.test('a quota of a user is about what his roles let him write', async t => {
   await call(`${AUTH}/RoleGrantPermission`, { name: 'bob', perm: other }, root)
   while ((await usedOf(server, 'user:bob', 'keys')) !== 1);
   await put('bob/4', 0, bob)
+})
+
+t.test('a key that a transaction deletes twice makes room once', async t => {
+  await using server = await withHistory('--quotas=prefix:q/=50')
+  const caller = callerOf(t, server)
+  await counted(server, 'prefix:q/')
+  const key = bytes('q/old')
+  await caller.call('etcdserverpb.KV/Put', { key, value: Buffer.alloc(35) })
+  const one = { request_delete_range: { key } }
+  const some = { request_delete_range: { key: bytes('q/o'), range_end: bytes('q/p') } }
+  const nested = { request_txn: { success: [some], failure: [one] } }
+  const replace = (deletes: readonly Init<pb.RequestOp>[], size: number): Promise<unknown> =>
+    caller.call('etcdserverpb.KV/Txn', {
+      success: [...deletes, { request_put: { key: bytes('q/new'), value: Buffer.alloc(size) } }],
+    })
+  for (const deletes of [
+    [one, one],
+    [one, some],
+    [nested, one],
+    [nested, nested],
+  ])
+    await fails(t, replace(deletes, 70), EXHAUSTED, /has 40 of 50 bytes, and this write would add 35$/)
+  await t.resolves(replace([{ request_txn: { success: [some] } }, one], 45))
 })

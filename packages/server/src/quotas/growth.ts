@@ -1,4 +1,5 @@
 import {
+  EMPTY,
   intersectRanges,
   isEmptyRange,
   pointRange,
@@ -47,17 +48,47 @@ export async function growthOf(op: Op, ranges: readonly KeyRange[], measure: Mea
       }
       return growth
     }
-    case 'txn': {
-      const sum = async (ops: readonly Op[]): Promise<Amount> => {
-        let growth = NOTHING
-        for (const each of ops) growth = plus(growth, await growthOf(each, ranges, measure))
-        return growth
-      }
-      return larger(await sum(op.success), await sum(op.failure))
-    }
+    case 'txn':
+      return larger(
+        await growthOfAll(op.success, ranges, measure),
+        await growthOfAll(op.failure, ranges, measure),
+      )
     default:
       return NOTHING
   }
+}
+
+/**
+ * Deletes may overlap, but a key makes room once: what one operation may delete is hidden from the others, none of which
+ * may put it. Nested transactions come last, because their deletes are not certain.
+ */
+async function growthOfAll(
+  ops: readonly Op[],
+  ranges: readonly KeyRange[],
+  measure: Measure,
+): Promise<Amount> {
+  let growth = NOTHING
+  let left = ranges
+  for (const op of [
+    ...ops.filter(({ kind }) => kind !== 'txn'),
+    ...ops.filter(({ kind }) => kind === 'txn'),
+  ]) {
+    growth = plus(growth, await growthOf(op, left, measure))
+    left = deletedBy(op).reduce(without, left)
+  }
+  return growth
+}
+
+function deletedBy(op: Op): readonly KeyRange[] {
+  if (op.kind === 'txn') return [...op.success, ...op.failure].flatMap(deletedBy)
+  return op.kind === 'delete' && !isEmptyRange(op.range) ? [op.range] : []
+}
+
+function without(ranges: readonly KeyRange[], { start, end }: KeyRange): readonly KeyRange[] {
+  const around = [{ start: EMPTY, end: start }, ...(end === null ? [] : [{ start: end, end: null }])]
+  return ranges
+    .flatMap(range => around.map(side => intersectRanges(range, side)))
+    .filter(part => !isEmptyRange(part))
 }
 
 export const holds = (ranges: readonly KeyRange[], key: Uint8Array): boolean =>
