@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto'
+import { createSecureContext } from 'node:tls'
 import { accepted, rejected, type Parsed } from '../config/flag.js'
 import { pemBlocks } from './pemBlocks.js'
 import { readPrivateKey } from './privateKey.js'
@@ -71,12 +72,22 @@ function readPair(cert: MaterialFile, key: MaterialFile): Parsed<Pair> {
         : `The key in ${named(key)} does not belong to the certificate in ${named(cert)}.`,
     )
   }
-  return accepted({
+  return usable({
     cert: textOf(certificates.value),
     key: secret.value.export({ type: 'pkcs8', format: 'pem' }) as string,
     file: named(cert),
     notAfter: Date.parse(own!.validTo),
   })
+}
+
+/** OpenSSL has rules of its own, such as for the size of keys. A listener that met them would throw. */
+function usable(pair: Pair): Parsed<Pair> {
+  try {
+    createSecureContext({ cert: pair.cert, key: pair.key })
+    return accepted(pair)
+  } catch (error) {
+    return rejected(`The certificate in ${pair.file} cannot be used for TLS (${(error as Error).message}).`)
+  }
 }
 
 function readCertificates(file: MaterialFile): Parsed<readonly X509Certificate[]> {
