@@ -5,6 +5,7 @@ import { checkMaterial, type Material, type MaterialFile } from '#src/tls/pem.js
 import { pemBlocks } from '#src/tls/pemBlocks.js'
 import { readPrivateKey } from '#src/tls/privateKey.js'
 import { judgeRevoked, readRevocationLists } from '#src/tls/revocation.js'
+import { selfSignedPair } from '#src/tls/selfSigned.js'
 
 const root = await createAuthority({ name: 'root' })
 const authority = await root.delegate({ name: 'authority' })
@@ -130,4 +131,10 @@ t.test('revocation lists: PEM, DER, several in a file', async t => {
     new X509Certificate(cert).raw,
   ]
   for (const bytes of broken) t.throws(() => readRevocationLists(bytes))
+})
+
+t.test('a self-signed pair whose key was lost with the power is made anew', async t => {
+  const directory = t.testdir({ 'cert.pem': cert, 'key.pem': '' })
+  const pair = await selfSignedPair({ directory, hosts: ['127.0.0.1'], years: 1, flag: '--auto-tls' })
+  t.match(checkMaterial({ ...pair, ca: null, crl: null, dial: null }), { ok: true })
 })

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
 import { makeDirectory } from '@kvorum/storage'
@@ -21,17 +21,20 @@ export async function selfSignedPair(
   const { directory, flag } = plan
   const cert = { flag, path: join(directory, 'cert.pem') }
   const key = { flag, path: join(directory, 'key.pem') }
-  if (!existsSync(cert.path) || !existsSync(key.path) || hasEnded(readFileSync(cert.path))) {
+  if (isMissing(cert.path) || isMissing(key.path) || hasEnded(readFileSync(cert.path))) {
     makeDirectory(directory)
     const pair = await makePair(plan)
-    writeFileSync(key.path, pair.key, { mode: 0o600 })
-    writeFileSync(cert.path, pair.cert, { mode: 0o600 })
+    writeFileSync(key.path, pair.key, { mode: 0o600, flush: true })
+    writeFileSync(cert.path, pair.cert, { mode: 0o600, flush: true })
   }
   return {
     cert: { ...cert, bytes: readFileSync(cert.path) },
     key: { ...key, bytes: readFileSync(key.path) },
   }
 }
+
+/** A power loss may leave a new file empty. */
+const isMissing = (path: string): boolean => (statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0
 
 async function makePair({ hosts, years }: SelfSignedPlan): Promise<{ cert: string; key: string }> {
   const notAfter = new Date(Date.now() + years * YEAR_MS)
