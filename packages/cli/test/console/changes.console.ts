@@ -34,7 +34,7 @@ t.test('keys are written, changed and deleted, and their history is there until 
   await db.put('app/config', 'three')
   await page.getByLabel('Value').fill('mine')
   await button('Save').click()
-  await page.getByText('Somebody has changed the key meanwhile').waitFor()
+  await page.getByText('Somebody else has changed this key').waitFor()
   t.equal((await db.get('app/config'))?.text(), 'three', 'nobody is overwritten')
   await button('Cancel').click()
   await button('Newest').click()

@@ -16,7 +16,7 @@ interface KeyDetailProps {
   readonly deleted: () => void
 }
 
-const QUICKER = 'Somebody has changed the key meanwhile. Read it again.'
+const QUICKER = 'Somebody else has changed this key. Copy any text that you want to keep, then press Newest.'
 
 /** A key at one revision, with the way to those before. */
 export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
@@ -157,6 +157,10 @@ interface ChangesProps {
 /** A text field keeps only text as it is, and no carriage returns; other values are for programs. */
 function Changes({ found, isEdited, setIsEdited, write, remove }: ChangesProps) {
   const [problem, setProblem] = useState('')
+  const close = (): void => {
+    setProblem('')
+    setIsEdited(false)
+  }
   const text = textOf(found.value)
   if (!isEdited)
     return (
@@ -173,10 +177,7 @@ function Changes({ found, isEdited, setIsEdited, write, remove }: ChangesProps) 
     <form
       onSubmit={event => {
         event.preventDefault()
-        write(fieldsOf(event.currentTarget)('value')).then(
-          () => setIsEdited(false),
-          (error: Error) => setProblem(error.message),
-        )
+        write(fieldsOf(event.currentTarget)('value')).then(close, (error: Error) => setProblem(error.message))
       }}
     >
       <label>
@@ -189,7 +190,7 @@ function Changes({ found, isEdited, setIsEdited, write, remove }: ChangesProps) 
         </p>
       )}
       <p class="buttons">
-        <button type="button" onClick={() => setIsEdited(false)}>
+        <button type="button" onClick={close}>
           Cancel
         </button>
         <button>Save</button>
