@@ -16,3 +16,13 @@ export function periodOf(text: string): number | null {
   const parts = [...compact.matchAll(/([0-9.]+)([a-z]+)/gi)]
   return parts.reduce((sum, [, size, unit]) => sum + Number(size) * UNITS_MS[unit!.toLowerCase()]!, 0)
 }
+
+/** Milliseconds for which backups are kept. A string says what is wrong with the text, after the name of its flag. */
+export function retentionOf(text: string): number | string {
+  const ms = periodOf(text)
+  if (ms === null) return `must be a period such as 30d or 12h, not "${text}"`
+  // Read as minutes, it would delete the backups of somebody who means months.
+  if (/^[\d.\sM]+$/.test(text))
+    return `is ambiguous with "${text}": write minutes as 6min, or months in days, such as 180d`
+  return ms
+}

@@ -82,3 +82,9 @@ t.test('data directories', async t => {
     err: /not a data directory of kvorum or etcd/,
   })
 })
+
+t.test('backup --keep 6M is refused: it may mean months', async t => {
+  const { status, err } = await play('backup', join(t.testdir(), 'backup'), '--keep', '6M')
+  t.equal(status, 1)
+  t.match(err, /minutes as 6min.*months in days/)
+})

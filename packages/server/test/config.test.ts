@@ -346,3 +346,14 @@ t.test('corruption checks', async t => {
   t.equal(of('--compact-hash-check-time=5m').afterCompactionMs, 0, 'not enabled')
   t.match(refusal(['--experimental-compact-hash-check-time=0s']), /must be at least 1ms/)
 })
+
+t.test('a retention of 6M is refused: it may mean months', async t => {
+  t.match(refusal(['--backup-keep=6M']), /--backup-keep .*minutes as 6min.*months in days/)
+  for (const flag of [
+    '--backup-keep=6m',
+    '--backup-keep=6Min',
+    '--backup-keep=1H30M',
+    '--backup-interval=6M',
+  ])
+    t.equal(load([flag]).kind, 'run', flag)
+})

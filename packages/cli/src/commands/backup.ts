@@ -6,9 +6,9 @@ import {
   flawAtEnd,
   inventoryOf,
   outdated,
-  periodOf,
   piecesIn,
   removePieces,
+  retentionOf,
   revisionAt,
   Spread,
   stretchesOf,
@@ -36,21 +36,21 @@ import { RESTORE_SETTINGS, restoreWith, settingsIn } from './snapshot.js'
 const DIRECTORIES = { least: 1, most: 64 }
 const WEEK_MS = 604_800_000
 
-const period = (help: string): Flag<number | null> => ({
+const retention = (help: string): Flag<number | null> => ({
   kind: 'value',
   argument: 'period',
   help,
   fallback: null,
   parse: text => {
-    const ms = periodOf(text)
-    return ms === null ? rejected('must be a period such as 30d or 12h', FAILED) : accepted(ms)
+    const ms = retentionOf(text)
+    return typeof ms === 'string' ? rejected(ms, FAILED) : accepted(ms)
   },
 })
 
 const TAKE_FLAGS = {
   ...SPREAD_FLAGS,
   full: toggle('Take a full backup, even if an incremental one would do.'),
-  keep: period('Afterwards, delete files that are not needed to go back this far, such as 30d.'),
+  keep: retention('Afterwards, delete files that are not needed to go back this far, such as 30d.'),
   ...KEY_FLAG,
 } as const
 

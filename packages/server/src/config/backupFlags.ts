@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { periodOf } from '@kvorum/backup'
+import { periodOf, retentionOf } from '@kvorum/backup'
 import { duration } from './duration.js'
 import { accepted, integer, list, rejected, type Flag, type Parsed } from './flag.js'
 import type { FlagValues } from './flags.js'
@@ -30,8 +30,8 @@ const keep: Flag<number> = {
   fallback: '30d',
   help: 'How far back the backups of --backup-dirs go at least, such as 30d or 12h; 0 removes none.',
   parse: given => {
-    const ms = given === '0' ? 0 : periodOf(given)
-    return ms === null ? rejected(`must be a period such as 30d or 12h, not "${given}"`) : accepted(ms)
+    const ms = given === '0' ? 0 : retentionOf(given)
+    return typeof ms === 'string' ? rejected(ms) : accepted(ms)
   },
 }
 
