@@ -114,7 +114,7 @@ function revisionsOf(
   return { revision, exactUpTo: Math.min(revision, ...bounds), oldest }
 }
 
-async function* snapshotOf(
+export async function* snapshotOf(
   parts: readonly Part[],
   meta: MetaState,
   recovery: RecoveryRecord,
@@ -139,5 +139,7 @@ function openShard({ group, range, replica }: Part): OpenShard[] {
       `Shard ${group} in ${directory} is damaged (${firstCause(error)}). Recover without this directory, or restore a backup.`,
     )
   }
-  return [{ machine: { ...replica.shard, range }, run: step => rows.run(step).catch(explain) }]
+  // Its store may also have what was written after a merge that was never committed.
+  const upTo = replica.transactions.frozen === true ? replica.shard.revision : Infinity
+  return [{ machine: { ...replica.shard, range }, upTo, run: step => rows.run(step).catch(explain) }]
 }

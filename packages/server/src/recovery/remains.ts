@@ -91,7 +91,7 @@ async function replay(replica: Replica, replaying: Replaying): Promise<void> {
       logAfter(log, group, { index: shard.applied, term: shard.appliedTerm }),
       {
         add: half => void waiting.set(half.group, waiting.get(half.group) ?? half),
-        take: command => takeFrozen(command, replaying),
+        take: (command, isCommitted) => takeFrozen(command, isCommitted, replaying),
       },
     )
     // Only its entry could finish a command that is half written.
@@ -104,13 +104,20 @@ async function replay(replica: Replica, replaying: Replaying): Promise<void> {
   })
 }
 
-async function takeFrozen({ right, frozenBy }: AbsorbCommand, replaying: Replaying): Promise<Machine | null> {
+async function takeFrozen(
+  { right, frozenBy }: AbsorbCommand,
+  isCommitted: boolean,
+  replaying: Replaying,
+): Promise<Machine | null> {
   const replica = replaying.waiting.get(right)
   if (replica === undefined) return null
   await replay(replica, replaying)
   const { replicas } = replaying.remains
   const isBehind = byRecency(replica.shard, { applied: frozenBy.index, appliedTerm: frozenBy.term }) > 0
-  return replicas.at(-1) !== replica || isBehind ? null : replicas.pop()!.shard
+  if (replicas.at(-1) !== replica || isBehind) return null
+  // Otherwise a better log may lack the merge, and this copy is still needed. If not, the merged shard wins by its epoch.
+  if (isCommitted) replicas.pop()
+  return replica.shard
 }
 
 async function readMeta(rows: RowWriter, log: StoredLog): Promise<MetaState | null> {

@@ -19,7 +19,7 @@ export interface Neighbours {
   /** A split has made it. */
   readonly add: (half: Replica) => void
   /** The frozen shard that an entry absorbs; null: the survivor does not have it. */
-  readonly take: (command: AbsorbCommand) => Promise<Machine | null>
+  readonly take: (command: AbsorbCommand, isCommitted: boolean) => Promise<Machine | null>
 }
 
 /** One survivor's copy of a shard, to which entries are applied without a cluster. */
@@ -64,11 +64,11 @@ export class Replica {
   async replay({ entries, commit, isWhole, lastTime }: GroupLog, others: Neighbours): Promise<boolean> {
     for await (const entry of entries) {
       const pending = pendingOf('shard', entry)
+      const isCommitted = entry.index <= commit
       const absorbed = absorbing(this.#machine, pending)
-      if (absorbed !== null) pending.right = await others.take(absorbed)
+      if (absorbed !== null) pending.right = await others.take(absorbed, isCommitted)
       if (absorbed !== null && pending.right === null) return false
       const right = await this.#apply(pending)
-      const isCommitted = entry.index <= commit
       if (isCommitted) this.#noteCommitted()
       if (right !== null) others.add(new Replica(this.survivor, right, isCommitted ? null : this))
     }

@@ -254,8 +254,12 @@ const fingerprintOf = async (source: Source, revision: Revision): Promise<string
   revision > source.machine.compactRevision ? fingerprintAt(readersOf(source), revision) : ''
 
 function readersOf({ shards, revision, machine: { compactRevision } }: Source): readonly ShardReader[] {
-  return shards.map(({ machine, run }) => ({
-    reader: createReader({ ...machine, compactRevision }, overlaySnapshot(createOverlay()), revision),
+  return shards.map(({ machine, run, upTo = revision }) => ({
+    reader: createReader(
+      { ...machine, compactRevision },
+      overlaySnapshot(createOverlay()),
+      Math.min(revision, Math.max(upTo, compactRevision)),
+    ),
     run,
   }))
 }

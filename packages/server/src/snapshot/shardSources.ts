@@ -32,6 +32,8 @@ export type RunStep = <Value>(step: Step<Value>) => Promise<Value>
 export interface OpenShard {
   readonly machine: Machine
   readonly run: RunStep
+  /** Later changes in its range are not its own; absent: all are. */
+  readonly upTo?: Revision
 }
 
 export interface ShardReader {
