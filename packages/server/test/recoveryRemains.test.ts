@@ -3,7 +3,9 @@ import { crc32 } from 'node:zlib'
 import {
   ALL_KEYS,
   encodeShardCommand,
+  encodeWork,
   groupId,
+  incarnation,
   NO_LEASE,
   nodeId,
   replicaId,
@@ -12,6 +14,7 @@ import {
   type Entry,
   type Op,
   type ShardCommand,
+  type TransactionOutcome,
 } from '@kvorum/model'
 import { createMachine } from '@kvorum/machine'
 import { votersOf } from '@kvorum/node'
@@ -21,6 +24,7 @@ import { MemoryEngine } from '@kvorum/storage'
 import t, { type Test } from 'tap'
 import type { StoppedMember } from '#src/offline/stoppedMember.js'
 import type { StoredLog } from '#src/offline/storedLog.js'
+import { finishTransactions } from '#src/recovery/openTransactions.js'
 import { chooseParts, type Part } from '#src/recovery/parts.js'
 import { snapshotOf } from '#src/recovery/recover.js'
 import { readRemains } from '#src/recovery/remains.js'
@@ -50,8 +54,8 @@ const entryOf = (index: number, term: number, data: Uint8Array, kind: Entry['kin
   time: 0,
 })
 
-/** A state store with two shards, split at `m`. */
-async function splitStore(): Promise<MemoryEngine> {
+/** A state store with two shards, split at `m`. The left one has applied `later` since. */
+async function splitStore(later: readonly Entry[]): Promise<MemoryEngine> {
   const engine = new MemoryEngine()
   const rows = new RowWriter(engine)
   const shard = createMachine({ group: LEFT, checksum: crc32 })
@@ -59,6 +63,7 @@ async function splitStore(): Promise<MemoryEngine> {
     entryOf(1, 1, encodeConfig(VOTERS), 'config'),
     entryOf(2, 1, encodeShardCommand({ kind: 'endDense' })),
     entryOf(3, 1, encodeShardCommand({ kind: 'split', at: utf8('m'), right: RIGHT, epoch: 2 })),
+    ...later,
   ]
   await new Replica({ directory: '', node: nodeId(1n), rows }, shard).replay(
     { entries, commit: 3, isWhole: true, lastTime: 0 },
@@ -68,7 +73,8 @@ async function splitStore(): Promise<MemoryEngine> {
   return engine
 }
 
-function member(node: number, left: Log, right: Log): StoppedMember {
+/** `isApplied`: the log of the left shard is in the state store already. */
+function member(node: number, left: Log, right: Log, { isApplied = false } = {}): StoppedMember {
   const groups = [left, right].map(({ term, commands, committed }, at) => {
     const index = at === 0 ? 3 : 1
     return {
@@ -84,7 +90,11 @@ function member(node: number, left: Log, right: Log): StoppedMember {
     entries: groups.find(each => each.group === group)!.entries,
   })
   const log = { groups, log: { identity: { nodeId: BigInt(node) } }, reader: { readEntries } }
-  return { directory: `n${node}`, log: log as unknown as StoredLog, openState: splitStore }
+  return {
+    directory: `n${node}`,
+    log: log as unknown as StoredLog,
+    openState: () => splitStore(isApplied ? groups[0]!.entries : []),
+  }
 }
 
 const putOp = (key: string): Op => ({
@@ -134,4 +144,50 @@ t.test('a merge in the best log is kept, although it may not be committed', asyn
   )
   t.same(shown(parts), ['shard 1 of n1 at 12'])
   t.same(await keysIn(t, parts, 12), ['x-key', 'y-key'])
+})
+
+const ID = { coordinator: incarnation(7n), sequence: 1 }
+
+function prepare(key: string): Uint8Array {
+  const work = encodeWork({ kind: 'op', op: putOp(key) })
+  const locks = [{ start: utf8(key), end: utf8(`${key}\0`) }]
+  const about = { id: ID, age: { since: 1, ...ID }, primary: LEFT, participants: [LEFT, RIGHT] }
+  return encodeShardCommand({ kind: 'prepare', prepare: { ...about, locks, work }, after: 1, endedBelow: 0 })
+}
+
+const decide = (outcome: TransactionOutcome): Uint8Array =>
+  encodeShardCommand({ kind: 'decide', id: ID, outcome })
+
+const COMMITTED = [prepare('a-key'), decide({ kind: 'commit', revision: 10, branches: [] })]
+const FORGET = encodeShardCommand({ kind: 'forget', id: ID })
+const PREPARED = logOf(1, [prepare('x-key')])
+
+/** The right shard, after its open transaction was finished. */
+async function finished(...members: StoppedMember[]): Promise<{ revision: number; undecided: number }> {
+  const { replicas } = await readRemains(members)
+  const parts = chooseParts(replicas, [])
+  const right = parts[1]!.replica!
+  const undecided = await finishTransactions(right, parts, replicas)
+  return { revision: right.shard.revision, undecided }
+}
+
+t.test('a decision counts although the log goes on to forget it', async t => {
+  t.same(await finished(member(1, logOf(1, [...COMMITTED, FORGET]), PREPARED)), {
+    revision: 10,
+    undecided: 0,
+  })
+})
+
+t.test('a decision counts that only an older copy still has', async t => {
+  const newer = member(1, logOf(3, [...COMMITTED, FORGET]), PREPARED, { isApplied: true })
+  t.same(await finished(newer), { revision: 1, undecided: 1 })
+  for (const isApplied of [false, true]) {
+    const older = member(2, logOf(2, COMMITTED), EMPTY, { isApplied })
+    t.same(await finished(newer, older), { revision: 10, undecided: 0 })
+  }
+})
+
+t.test('a decision that a better log has replaced does not count', async t => {
+  const better = member(2, logOf(1, [prepare('a-key')], 3), EMPTY)
+  t.same(await finished(member(1, logOf(1, COMMITTED), PREPARED), better), { revision: 1, undecided: 1 })
 })

@@ -10,6 +10,7 @@ import { SnapshotError } from '../snapshot/sourceFile.js'
 import { finishTransactions } from './openTransactions.js'
 import { byRecency, chooseParts, type Part } from './parts.js'
 import { isDamagedData, readRemains } from './remains.js'
+import type { Replica } from './replica.js'
 
 /**
  * Rescues what is left of a cluster that has lost its majority:
@@ -44,7 +45,7 @@ export const withRecovery = <Value>(
       )
     const parts = chooseParts(replicas, meta.shards.shards)
     const shards: RecoveredShard[] = []
-    for (const part of parts) shards.push(await settle(part, parts, meta))
+    for (const part of parts) shards.push(await settle(part, parts, replicas, meta))
     const plan = { ...describeCluster(members, meta), ...revisionsOf(parts, shards, upTo), shards, warnings }
     return work({
       plan,
@@ -82,11 +83,16 @@ function describeCluster(
 
 const base64 = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 
-async function settle(part: Part, parts: readonly Part[], meta: MetaState): Promise<RecoveredShard> {
+async function settle(
+  part: Part,
+  parts: readonly Part[],
+  replicas: readonly Replica[],
+  meta: MetaState,
+): Promise<RecoveredShard> {
   const { group, range, replica, hasAllEntries } = part
   const keys = { shard: group, from: base64(range.start), to: range.end === null ? null : base64(range.end) }
   if (replica === null) return { ...keys, kind: 'lost' }
-  const undecided = await finishTransactions(replica, parts)
+  const undecided = await finishTransactions(replica, parts, replicas)
   return {
     ...keys,
     kind: hasAllEntries && undecided === 0 ? 'complete' : 'uncertain',

@@ -1,7 +1,16 @@
-import type { AbsorbCommand, GroupConfig, GroupId, Millis, NodeId, Revision } from '@kvorum/model'
+import type {
+  AbsorbCommand,
+  GroupConfig,
+  GroupId,
+  Millis,
+  NodeId,
+  Revision,
+  TransactionId,
+  TransactionOutcome,
+} from '@kvorum/model'
 import { showCommand, type Machine } from '@kvorum/machine'
 import { absorbing, applyShardEntry, createGroupMachine, pendingOf, type GroupMachine } from '@kvorum/node'
-import { decodeRevisions, resolvedByLog, type Transactions } from '@kvorum/placement'
+import { decodeRevisions, recordOf, resolvedByLog, type Transactions } from '@kvorum/placement'
 import { decodeConfig } from '@kvorum/raft'
 import type { RowWriter } from '../snapshot/rowWriter.js'
 import type { GroupLog } from './groupLog.js'
@@ -22,6 +31,14 @@ export interface Neighbours {
   readonly take: (command: AbsorbCommand, isCommitted: boolean) => Promise<Machine | null>
 }
 
+/** How a transaction over several shards ended, according to its primary. */
+export interface Decision {
+  readonly id: TransactionId
+  readonly outcome: TransactionOutcome
+  /** False: another log may have replaced its entry. */
+  readonly isCommitted: boolean
+}
+
 /** One survivor's copy of a shard, to which entries are applied without a cluster. */
 export class Replica {
   readonly survivor: Survivor
@@ -29,6 +46,8 @@ export class Replica {
   readonly #machine: GroupMachine
   /** The replica whose log made this one by a split that may never have been committed. */
   readonly doubtfulParent: Replica | null
+  /** Those in its store and in its log, even if a later entry has forgotten them. */
+  readonly decisions: Decision[]
   hasWholeLog = false
   lastTime: Millis = 0
   /** Up to this revision it has exactly the writes that the shard committed. */
@@ -48,6 +67,7 @@ export class Replica {
       config,
       revisions: decodeRevisions(shard.revisions.bytes()),
     }
+    this.decisions = this.transactions.records.map(({ id, outcome }) => ({ id, outcome, isCommitted: true }))
     this.#noteCommitted()
     if (doubtfulParent !== null) this.exactUpTo = doubtfulParent.exactUpTo
   }
@@ -69,6 +89,7 @@ export class Replica {
       if (absorbed !== null) pending.right = await others.take(absorbed, isCommitted)
       if (absorbed !== null && pending.right === null) return false
       const right = await this.#apply(pending)
+      if (pending.command?.kind === 'decide') this.#noteDecision(pending.command.id, isCommitted)
       if (isCommitted) this.#noteCommitted()
       if (right !== null) others.add(new Replica(this.survivor, right, isCommitted ? null : this))
     }
@@ -97,6 +118,11 @@ export class Replica {
       this.configs = [...this.configs, value]
     }
     return outcome.kind === 'split' ? outcome.right : null
+  }
+
+  #noteDecision(id: TransactionId, isCommitted: boolean): void {
+    const record = recordOf(this.transactions, id)
+    if (record !== undefined) this.decisions.push({ id, outcome: record.outcome, isCommitted })
   }
 
   #noteCommitted(): void {
