@@ -2,6 +2,7 @@ import { open, readdir, readFile, rename, rm, type FileHandle } from 'node:fs/pr
 import { join } from 'node:path'
 import { makeDirectory, syncDirectory } from '@kvorum/storage'
 import { lockDirectory } from './lock.js'
+import { makeDurably } from './makeDurably.js'
 import { BackupError, type NewFile, type Place, type Unlock } from './place.js'
 import { plainFile, type ReadableFile } from './readableFile.js'
 
@@ -17,7 +18,7 @@ export class Folder implements Place {
 
   async lock(): Promise<Unlock> {
     try {
-      makeDirectory(this.name)
+      await makeDurably(this.name, makeDirectory)
       return await lockDirectory(this.name)
     } catch (error) {
       throw error instanceof BackupError ? error : failed(this.name, 'written', error)
@@ -40,7 +41,7 @@ export class Folder implements Place {
     const path = join(this.name, name)
     const part = `${path}${UNFINISHED}`
     try {
-      makeDirectory(this.name)
+      await makeDurably(this.name, makeDirectory)
       const handle = await open(part, resume ? 'a' : 'w', 0o600)
       const { size } = await handle.stat()
       if (size > keptMax) await handle.truncate(keptMax)

@@ -12,7 +12,7 @@ const LOOK_MS = 500
 
 /** A restore makes one shard; where it is to be cut, is written beside the data. */
 export async function rememberSplits(store: string, keys: readonly string[]): Promise<void> {
-  if (keys.length > 0) await writeFile(join(store, FILE), JSON.stringify(keys), { mode: 0o600 })
+  if (keys.length > 0) await writeFile(join(store, FILE), JSON.stringify(keys), { mode: 0o600, flush: true })
 }
 
 /** Cuts the shards of a restored cluster as it was asked for: the leader does it, and the others forget it when it is done. */

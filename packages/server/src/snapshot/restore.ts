@@ -11,7 +11,7 @@ import {
   type StoreWrite,
   type Term,
 } from '@kvorum/model'
-import { BackupError } from '@kvorum/backup'
+import { BackupError, makeDurably } from '@kvorum/backup'
 import type { Machine } from '@kvorum/machine'
 import { votersOf } from '@kvorum/node'
 import { createMetaState, EMPTY_AUTH, metaWrites, type MetaState } from '@kvorum/placement'
@@ -117,6 +117,7 @@ async function restoreFrom(
   origin.check()
   await rememberSplits(join(config.dataDir, RESTORING), splitKeys)
   if (origin.recovery !== undefined) await keepRecovery(join(config.dataDir, RESTORING), origin.recovery)
+  await syncDirectory(join(config.dataDir, RESTORING))
   await rename(join(config.dataDir, RESTORING), join(config.dataDir, STORE))
   await syncDirectory(config.dataDir)
   const log = origin.replayed()
@@ -128,8 +129,10 @@ async function restoreFrom(
 async function claimDirectory(path: string): Promise<void> {
   if (!isFree(path))
     throw new SnapshotError(`The data directory ${path} is not empty. Use an empty or new directory.`)
-  const prepared = prepareDataDirectory(path)
-  if (!prepared.ok) throw new SnapshotError(prepared.reason)
+  await makeDurably(path, () => {
+    const prepared = prepareDataDirectory(path)
+    if (!prepared.ok) throw new SnapshotError(prepared.reason)
+  })
   await mkdir(join(path, RESTORING), { mode: 0o700 })
 }
 
@@ -192,7 +195,7 @@ async function build(origin: Origin, setup: NodeSetup, told: RestoreRequest['tol
   const groups = isHere ? [groupId(0), shard.group] : [groupId(0)]
   await writeLog(setup, logDirectory, { index: machine.applied, term: machine.appliedTerm }, groups, cipher)
   await recordFounding(directory, setup.config)
-  for (const path of [stateDirectory, logDirectory, directory]) await syncDirectory(path)
+  for (const path of [stateDirectory, logDirectory]) await syncDirectory(path)
   const { revision, compactRevision, leases } = machine
   return { revision, compactRevision, leases: leases.size }
 }
