@@ -65,16 +65,39 @@ export function revisionAt(pieces: readonly Piece[], time: number): Revision {
   if (last === undefined) throw new BackupError('There is no backup here.')
   if (time > last.takenAt)
     throw new BackupError(`The backup ends at ${written(last.takenAt)}, before ${written(time)}.`)
-  const at = pieces.findIndex(({ takenAt }) => takenAt >= time)
+  return revisionIn(
+    pieces,
+    pieces.findIndex(({ takenAt }) => takenAt >= time),
+    time,
+  )
+}
+
+/** According to the file at this index, and those before it. */
+function revisionIn(pieces: readonly Piece[], at: number, time: number): Revision {
   const [piece, before] = [pieces[at]!, pieces[at - 1]]
-  const known = [...piece.times, { revision: piece.revision, time: piece.takenAt }]
-  const found = known.findLast(each => each.time <= time)
+  // A restore prints this date, so that the other members get all of the same file.
+  if (piece.takenAt === time) return piece.revision
+  const found = piece.times.findLast(each => each.time <= time)
+  if (before !== undefined && (found?.revision ?? 0) < before.revision && endsAfter(before, piece, time))
+    return stillIn(piece, revisionIn(pieces, at - 1, time))
   if (found !== undefined) return Math.max(found.revision, before?.revision ?? 0)
   if (before !== undefined && piece.since <= before.revision) return before.revision
-  const since = written(Math.min(known[0]!.time, piece.takenAt))
+  const since = written(Math.min(piece.times[0]?.time ?? Infinity, piece.takenAt))
   throw new BackupError(
     before === undefined
       ? `The backup only goes back to ${since}.`
       : `The backup has nothing between ${written(before.takenAt)} and ${since}. ${notCovered(pieces, piece)}`,
+  )
+}
+
+/** A file is dated by the start of its run. Its data was read later, and may have writes from after that date. */
+const endsAfter = (piece: Piece, next: Piece, time: number): boolean =>
+  [...piece.times, ...next.times].some(each => each.revision <= piece.revision && each.time > time)
+
+/** A restore at a time goes through the first file after it, which must reach back to the revision. */
+function stillIn(piece: Piece, revision: Revision): Revision {
+  if (piece.kind === 'changes' || piece.since <= revision) return revision
+  throw new BackupError(
+    `The revision of that time was compacted before the next file was taken. To restore it from an earlier file, use --at=${revision}`,
   )
 }

@@ -334,3 +334,29 @@ t.test('changes after a missing file are not counted among the revisions that ca
     { first: 25, last: 40 },
   ])
 })
+
+/** Files of changes after a full one. Each is given as its revision, its date, and the recorded times of revisions. */
+async function dated(t: Test, ...files: [number, number, Record<number, number>][]): Promise<Piece[]> {
+  const full = await rig(t).take()
+  return files.map(([revision, takenAt, times], at) => ({
+    ...{ ...full, number: at + 1, revision, takenAt },
+    kind: at === 0 ? 'full' : 'changes',
+    since: files[at - 1]?.[0] ?? 0,
+    times: Object.entries(times).map(([each, time]) => ({ revision: Number(each), time })),
+  }))
+}
+
+t.test(
+  'a time just after the start of a run leaves out what was written before its data was read',
+  async t => {
+    const pieces = await dated(t, [10, 100, { 5: 90, 7: 102, 10: 105 }], [20, 200, { 10: 105, 20: 150 }])
+    const revisions = [100, 101, 103, 105, 150].map(time => revisionAt(pieces, time))
+    t.strictSame(revisions, [10, 5, 7, 10, 20], 'the exact date of a file stands for all of it')
+    const full = pieces.with(1, { ...pieces[1]!, kind: 'full' })
+    t.throws(() => revisionAt(full, 103), /compacted before the next file .* --at=7/)
+  },
+)
+
+t.test('the end of a file counts where no record says that it came later', async t => {
+  t.equal(revisionAt(await dated(t, [10, 100, { 5: 90 }], [20, 200, { 20: 150 }]), 120), 10)
+})
