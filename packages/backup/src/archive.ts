@@ -9,9 +9,11 @@ import { BackupError } from './place.js'
 export function chainTo(pieces: readonly Piece[], revision: Revision, time = 0): readonly Piece[] {
   const newest = pieces.at(-1)
   if (newest === undefined) throw new BackupError('There is no backup here.')
+  // An earlier file has a later date if a clock was wrong.
+  const exact = pieces.findIndex(piece => piece.takenAt === time && piece.revision >= revision)
   let problem: string | undefined
   for (const [end, piece] of pieces.entries()) {
-    if (piece.revision < revision || piece.takenAt < time) continue
+    if (end < exact || piece.revision < revision || piece.takenAt < time) continue
     const chain = chainEndingAt(pieces, end)
     if (typeof chain !== 'string' && chain[0]!.since <= revision) return chain
     problem ??= typeof chain === 'string' ? chain : notCovered(pieces, chain[0]!)
@@ -63,20 +65,26 @@ const written = (time: number): string => new Date(time).toISOString()
 export function revisionAt(pieces: readonly Piece[], time: number): Revision {
   const last = pieces.at(-1)
   if (last === undefined) throw new BackupError('There is no backup here.')
+  // A restore prints this date, so that the other members get all of the same file.
+  const exact = pieces.find(({ takenAt }) => takenAt === time)
+  if (exact !== undefined) return exact.revision
   if (time > last.takenAt)
     throw new BackupError(`The backup ends at ${written(last.takenAt)}, before ${written(time)}.`)
-  return revisionIn(
-    pieces,
-    pieces.findIndex(({ takenAt }) => takenAt >= time),
-    time,
+  const revisions = new Set(firstAfter(pieces, time).map(at => revisionIn(pieces, at, time)))
+  if (revisions.size === 1) return [...revisions][0]!
+  const choices = [...revisions].map(revision => `--at=${revision}`).join(' or ')
+  throw new BackupError(
+    `The dates of the files around ${written(time)} are out of order, because a clock was wrong. Check them with kvorum backup list, and use ${choices}`,
   )
 }
+
+/** The indexes of the files at which the dates pass this time. There are several only if a clock was wrong. */
+const firstAfter = (pieces: readonly Piece[], time: number): number[] =>
+  [...pieces.keys()].filter(at => pieces[at]!.takenAt > time && (pieces[at - 1]?.takenAt ?? -Infinity) < time)
 
 /** According to the file at this index, and those before it. */
 function revisionIn(pieces: readonly Piece[], at: number, time: number): Revision {
   const [piece, before] = [pieces[at]!, pieces[at - 1]]
-  // A restore prints this date, so that the other members get all of the same file.
-  if (piece.takenAt === time) return piece.revision
   const found = piece.times.findLast(each => each.time <= time)
   if (before !== undefined && (found?.revision ?? 0) < before.revision && endsAfter(before, piece, time))
     return stillIn(piece, revisionIn(pieces, at - 1, time))

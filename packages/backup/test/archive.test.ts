@@ -360,3 +360,29 @@ t.test(
 t.test('the end of a file counts where no record says that it came later', async t => {
   t.equal(revisionAt(await dated(t, [10, 100, { 5: 90 }], [20, 200, { 20: 150 }]), 120), 10)
 })
+
+t.test('a date in the future does not pass off an old file as that of a later time', async t => {
+  const pieces = await dated(
+    t,
+    [10, 100, { 10: 90 }],
+    [20, 9e12, { 20: 190 }],
+    [30, 300, { 30: 290 }],
+    [40, 400, { 40: 390 }],
+  )
+  t.equal(revisionAt(pieces, 195), 20)
+  t.equal(revisionAt(pieces, 400), 40, 'the date that a restore prints for the other members')
+  t.throws(() => revisionAt(pieces, 395), /dates .* are out of order.* --at=20 or --at=40/)
+})
+
+t.test('a file with a date in the past is restored by that date, with its own users', async t => {
+  const pieces = await dated(
+    t,
+    [10, 100, { 10: 90 }],
+    [20, 200, { 20: 190 }],
+    [20, 1, { 20: 190 }],
+    [40, 400, { 40: 390 }],
+  )
+  t.equal(revisionAt(pieces, 1), 20)
+  t.equal(chainTo(pieces, 20, 1).at(-1)!.number, 3)
+  t.equal(revisionAt(pieces, 150), 10, 'the recorded times leave no doubt')
+})
