@@ -1,4 +1,4 @@
-import { decodePiece, fileNameOf, NEWER, noteNameOf, numberOf, type Piece } from './piece.js'
+import { decodePiece, fileNameOf, isFileName, NEWER, noteNameOf, numberOf, type Piece } from './piece.js'
 import { BackupError, type Place } from './place.js'
 import { readUnfinished } from './unfinished.js'
 
@@ -16,7 +16,9 @@ export interface Inventory {
 
 /** What a place holds. Throws BackupError if a file is from a newer version, or from another cluster than the rest. */
 export async function inventoryOf(place: Place): Promise<Inventory> {
-  const numbers = new Set((await place.names()).flatMap(name => numberOf(name) ?? []))
+  const names = await place.names()
+  const numbers = new Set(names.flatMap(name => numberOf(name) ?? []))
+  const withFile = new Set(names.filter(isFileName).map(numberOf))
   const unfinished = numberOf((await readUnfinished(place))?.name ?? '')
   const pieces: Piece[] = []
   const flaws: Flaw[] = []
@@ -26,6 +28,7 @@ export async function inventoryOf(place: Place): Promise<Inventory> {
     if (text === null && number === unfinished) continue
     const piece = text === null ? 'is missing' : decodePiece(text)
     if (piece === NEWER) throw new BackupError(`${name} in ${place.name} ${NEWER}.`)
+    if (typeof piece === 'string' && !withFile.has(number) && !isNext({ pieces, flaws }, number)) continue
     if (typeof piece !== 'string' && piece.number === number) pieces.push(piece)
     else
       flaws.push({
@@ -36,6 +39,10 @@ export async function inventoryOf(place: Place): Promise<Inventory> {
   checkOneCluster(pieces)
   return { pieces, flaws }
 }
+
+/** A damaged note without a file is ours only if it continues the numbers. Others, such as 20260301.json, are the user's. */
+const isNext = ({ pieces, flaws }: Inventory, number: number): boolean =>
+  number === Math.max(pieces.at(-1)?.number ?? 0, flaws.at(-1)?.number ?? 0) + 1
 
 export const piecesIn = async (place: Place): Promise<readonly Piece[]> => (await inventoryOf(place)).pieces
 

@@ -386,3 +386,15 @@ t.test('a file with a date in the past is restored by that date, with its own us
   t.equal(chainTo(pieces, 20, 1).at(-1)!.number, 3)
   t.equal(revisionAt(pieces, 150), 10, 'the recorded times leave no doubt')
 })
+
+t.test("a user's own file with a number as its name is not part of the backup", async t => {
+  const { path, place, take, warnings } = rig(t)
+  await take()
+  writeFileSync(join(path, '20260301.json'), '{"mine":true}')
+  t.strictSame((await inventoryOf(place)).flaws, [])
+  t.match(await take(), { number: 2, kind: 'changes' })
+  t.strictSame(warnings, [])
+  writeFileSync(join(path, '000003.json'), '')
+  t.match((await inventoryOf(place)).flaws, [{ number: 3 }], 'the next number may be what is left of a file')
+  t.match(await take(), { number: 4 }, 'and is not overwritten')
+})
