@@ -497,4 +497,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'the check waited for the repair of damaged rows on a disk that had since been wiped',
   },
+  {
+    seed: 9156,
+    profile: 'swarm',
+    draw: 13,
+    found: 'the simulator damaged the rows of the only voter of a shard, which no learner can repair',
+  },
 ]
