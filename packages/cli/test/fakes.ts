@@ -8,8 +8,8 @@ export interface Recorder {
   readonly io: Io
   readonly calls: { readonly name: string; readonly request: unknown }[]
   readonly connects: ConnectOptions[]
-  out(): string
-  err(): string
+  readonly out: () => string
+  readonly err: () => string
   /** Programs that were run: the command, and the variables it was given. */
   readonly programs: (readonly [readonly string[], Environment])[]
   /** What the terminal was asked for. */
