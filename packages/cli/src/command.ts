@@ -99,13 +99,11 @@ export function defineClientCommand<Table extends FlagTable, Prepared>(
   // The command's own come first in its help.
   const flags = { ...spec.flags, ...GLOBALS, ...spec.flags }
   const formats = spec.formats ?? ['simple', 'json', 'fields', 'protobuf']
-  // A format that is set for all commands is not meant for one that has no choice.
-  const inherited = WITH_VARIABLES.filter(name => name !== 'write-out' || formats.length > 1)
   return defineCommand({
     ...spec,
     flags,
     prepare: (written, env) => {
-      const args = withVariables(flags, inherited, written, env)
+      const args = withVariables(flags, WITH_VARIABLES, written, env)
       if (!args.ok) return args
       const asked = args.value.flags as GlobalValues
       const format = asked['write-out']
