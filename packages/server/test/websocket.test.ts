@@ -145,3 +145,54 @@ t.test('a client that wishes for another protocol in every request leaves no lis
   socket.destroy()
   t.strictSame(warnings.heard, [])
 })
+
+const H2C = 'connection: upgrade\r\nupgrade: h2c\r\n'
+const WEBSOCKET =
+  'connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n'
+
+const get = (path: string, fields = ''): string => `GET ${path} HTTP/1.1\r\nhost: x\r\n${fields}\r\n`
+const post = (path: string, body: string): string =>
+  `POST ${path} HTTP/1.1\r\nhost: x\r\ncontent-length: ${body.length}\r\n\r\n${body}`
+const statusesOf = (heard: string): number[] =>
+  Array.from(heard.matchAll(/HTTP\/1\.1 (\d+) /g), match => Number(match[1]))
+
+for (const flags of [[], ['--connection-thread']]) {
+  t.test(`a pipelined upgrade is answered in its turn [${flags.join()}]`, async t => {
+    await using server = await running([...flags, '--cors=https://one.example'])
+    const cases: [string, number[]][] = [
+      [get('/version', H2C) + get('/kv/missing') + get('/version', H2C), [200, 404, 200]],
+      [get('/v3/watch', WEBSOCKET), [101]],
+      [get('/v3/watch', `${WEBSOCKET}origin: https://elsewhere.example\r\n`), [403]],
+    ]
+    for (const [requests, expected] of cases) {
+      const { socket, heard } = await dial(server.port)
+      socket.write(get('/kv/missing') + get('/metrics') + requests)
+      await until(() => statusesOf(heard()).length === expected.length + 2, 'all answers')
+      t.strictSame(statusesOf(heard()), [404, 200, ...expected])
+      socket.destroy()
+    }
+  })
+
+  t.test(`an upgrade does not stall a large response ahead of it [${flags.join()}]`, async t => {
+    await using server = await running(flags)
+    for (let i = 0; i < 12; i++)
+      await fetch(`${server.url}/kv/k${i}`, { method: 'PUT', body: Buffer.alloc(400_000) })
+    const { socket, heard } = await dial(server.port)
+    const body = JSON.stringify({ key: b64('k'), range_end: b64('l') })
+    socket.write(post('/v3/kv/range', body) + get('/nothing', H2C))
+    await until(() => heard().endsWith('404 page not found\n'), 'both answers')
+    t.strictSame(statusesOf(heard()), [200, 404])
+    socket.destroy()
+  })
+
+  t.test(`a client that leaves while its upgrade waits ends its watch [${flags.join()}]`, async t => {
+    await using server = await running(flags)
+    const { socket } = await dial(server.port)
+    const body = JSON.stringify({ create_request: { key: b64('a') } })
+    socket.write(post('/v3/watch', body) + get('/version', H2C))
+    await until(() => server.node.streams.size === 1, 'the watch')
+    socket.end()
+    await t.resolves(until(() => server.node.streams.size === 0, 'the end of the watch'))
+    socket.destroy()
+  })
+}

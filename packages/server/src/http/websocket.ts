@@ -1,6 +1,7 @@
 import { STATUS_CODES, type IncomingMessage, type Server } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer, type WebSocket } from 'ws'
+import type { ClientSocket } from '@kvorum/grpc'
 import { MalformedError } from '@kvorum/model'
 import { errorFor, gatewayStreamError, parseJsonBytes } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
@@ -10,6 +11,7 @@ import { REGISTRY, type AnyStream } from '../rpc/registry.js'
 import { bodyBytesMax } from './body.js'
 import { callerOf, metaOf } from './gateway.js'
 import { isHostListed } from './host.js'
+import { afterEarlierResponses } from './pipelined.js'
 
 /** Browsers cannot send headers here: the token comes as the protocol after this one, which is the answer. */
 const BEARER = 'Bearer'
@@ -37,7 +39,7 @@ export function addWebSockets(server: Server, edge: Edge, allowed: HttpAllowed):
     maxPayload: bodyBytesMax(edge.limits.requestBytesMax),
     handleProtocols: offered => (offered.has(BEARER) ? BEARER : false),
   })
-  server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+  const upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
     if (request.headers.upgrade?.toLowerCase() !== 'websocket')
       return asPlainRequest(server, request, socket, head)
     const rpc = streams.get(pathOf(request))
@@ -46,7 +48,10 @@ export function addWebSockets(server: Server, edge: Edge, allowed: HttpAllowed):
     if (!isAllowed(request.headers.origin, allowed.corsOrigins)) return refuseUpgrade(socket, 403)
     takeToken(request)
     sockets.handleUpgrade(request, socket, head, client => pump(edge, rpc, open, request, client))
-  })
+  }
+  server.on('upgrade', (request: IncomingMessage, socket: ClientSocket, head: Buffer) =>
+    afterEarlierResponses(socket, () => upgrade(request, socket, head)),
+  )
   return {
     close: () => {
       for (const client of sockets.clients) client.terminate()
