@@ -196,3 +196,12 @@ for (const flags of [[], ['--connection-thread']]) {
     socket.destroy()
   })
 }
+
+t.test('a request for another protocol can still ask to close the connection', async t => {
+  await using server = await running()
+  const { socket, heard, closed } = await dial(server.port)
+  socket.write(get('/version', `${H2C}connection: close\r\n`))
+  await until(() => heard().includes('etcdserver'), 'the answer')
+  t.match(heard(), /connection: close/i)
+  await until(closed, 'the end of the connection')
+})
