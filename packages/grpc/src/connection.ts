@@ -75,6 +75,8 @@ export class Connection implements CallOwner, FrameSink {
   #uncredited = 0
   #held = 0
   #emptyFrames = 0
+  /** Calls that this side has reset. The client's last frame of each may be on its way, and may be empty. */
+  #endsOwed = 0
   #earliestDeadline = Infinity
   /** Runs when the client has not much longer to read what it was told. */
   #farewell: NodeJS.Timeout | undefined
@@ -183,7 +185,7 @@ export class Connection implements CallOwner, FrameSink {
   callEnded(call: Call): void {
     this.#forget(call)
     // The client may still be sending: it can stop.
-    if (!call.remoteOver) this.sending.out.reset(call.id, CODE.noError)
+    if (!call.remoteOver) this.#resetCall(call.id, CODE.noError)
   }
 
   credit(call: Call): void {
@@ -312,6 +314,11 @@ export class Connection implements CallOwner, FrameSink {
       throw new ConnectionError(CODE.enhanceYourCalm, 'too many frames that say nothing')
   }
 
+  #countLateEnd(): void {
+    if (this.#endsOwed > 0) this.#endsOwed--
+    else this.#countEmpty()
+  }
+
   #data(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     const call = this.#callOf(id)
     this.#creditAll(end - start)
@@ -320,7 +327,8 @@ export class Connection implements CallOwner, FrameSink {
     const to = padded ? end - unpadded(bytes, start, end) : end
     const isEnd = (flags & FLAG.endStream) !== 0
     if (from < to) this.#emptyFrames = 0
-    else if (!isEnd || call === undefined) this.#countEmpty()
+    else if (!isEnd) this.#countEmpty()
+    else if (call === undefined) this.#countLateEnd()
     // What was on its way when the call ended.
     if (call === undefined) return
     if (call.remoteOver) return this.#abort(call, CODE.streamClosed)
@@ -393,6 +401,7 @@ export class Connection implements CallOwner, FrameSink {
     if (id <= this.#lastCall) return this.#trailers(id, endStream)
     this.#lastCall = id
     this.#callsInARow++
+    this.#emptyFrames = 0
     // Clients may send one that is not taken again, here or elsewhere.
     const isTaken = id <= this.#lastTaken && this.#calls.size < this.#limits.callsMax
     if (!isTaken) this.#resetCall(id, CODE.refusedStream)
@@ -412,11 +421,12 @@ export class Connection implements CallOwner, FrameSink {
 
   /** The client may still be sending: it can stop. */
   #endedAtHead(id: number, endStream: boolean): void {
-    if (!endStream) this.sending.out.reset(id, CODE.noError)
+    if (!endStream) this.#resetCall(id, CODE.noError)
     this.sending.schedule()
   }
 
   #resetCall(id: number, code: number): void {
+    this.#endsOwed++
     this.sending.out.reset(id, code)
     this.sending.schedule()
   }

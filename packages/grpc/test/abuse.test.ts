@@ -112,6 +112,27 @@ t.test('frames that say nothing', async t => {
   }
 })
 
+t.test('a client may end each call that was refused before it could', async t => {
+  const client = start(t, { limits: { emptyFramesMax: 100 } }).connect()
+  const ids = Array.from({ length: 300 }, (_, at) => stream(at))
+  const ends = ids.map(id => data(id, Buffer.of(), FLAG.endStream))
+  client.say(...ids.map(id => begin(id, '/unknown')), ...ends)
+  await client.settled()
+  t.equal(client.isOver, false)
+  client.say(...ends)
+  t.match(client.hearing.goAway, { code: CODE.enhanceYourCalm }, 'but only once')
+})
+
+t.test('empty frames with requests between them are not in a row', async t => {
+  const client = start(t, { limits: { emptyFramesMax: 100 } }).connect()
+  for (let id = 1; id < 600; id += 2) {
+    client.say(frame(FRAME.priority, 0, id, Buffer.alloc(5)))
+    client.say(frame(FRAME.headers, FLAG.endHeaders | FLAG.endStream, id, callFields('/echo')))
+  }
+  await client.settled()
+  t.equal(client.isOver, false)
+})
+
 t.test('a head that never ends', async t => {
   for (const part of [Buffer.of(), Buffer.of(0), Buffer.alloc(16_384)]) {
     const { connect, service } = start(t)
