@@ -171,7 +171,8 @@ export class Link {
     const bytes = frameOfPiece(piece)
     this.#options.tally.sentBytes += bytes.length
     socket.write(bytes, () => {
-      if (socket !== this.#socket) return
+      // A broken socket calls back at once, before its 'close': everything queued would be encoded in one go.
+      if (socket !== this.#socket || !socket.writable) return
       this.#feeding = false
       this.#feed()
     })

@@ -452,6 +452,25 @@ t.test('a bulk lane that is stuck does not hold up control, and its loss is told
   t.equal(a.events.count('down'), 0, 'a bulk lane that breaks takes nobody down')
 })
 
+t.test('large answers are not fed to a bulk connection that has broken', async t => {
+  const { fake, lanes } = await startLanes(t)
+  const tally: PeerTally = { sentBytes: 0, receivedBytes: 0, sendFailures: 0, roundTrip: () => {} }
+  const options = { timing: { silenceMs: 60_000 }, tallyOf: () => tally }
+  const a = await startNode(t, A, new Map([[B, [fake.address]]]), options)
+  const size = 2 * LIMITS.wholeReplyBytesMax
+  a.transport.send(B, [reply(1, size), reply(2, size)])
+  await until('the bulk lane is there', () => lanes.bulk !== null)
+  lanes.bulk!.write(OK)
+  await until('the first piece has left', () => tally.sentBytes > 0)
+  lanes.bulk!.resetAndDestroy()
+  await until('the loss', () => a.events.count('dropped') > 0 || tally.sentBytes > 2 * size)
+  t.ok(tally.sentBytes < 2 * size, 'the rest is not encoded')
+  t.ok(
+    a.events.parcels('dropped').some(parcel => parcel.kind === 'reply' && parcel.id === 2),
+    'and is reported as dropped',
+  )
+})
+
 t.test('chunks that waited are told when dialling comes to nothing', async t => {
   const nobody = await freeAddress()
   const a = await startNode(t, A, new Map([[B, [nobody]]]))
