@@ -126,7 +126,8 @@ export class Listener {
 
   #bind(place: ListenOptions): Promise<Server> {
     const server = createServer({
-      allowHalfOpen: this.#options.allowHalfOpen,
+      // With TLS, only after the handshake: one whose client has left would wait for its timeout.
+      allowHalfOpen: this.#options.allowHalfOpen && this.#tls === null,
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: this.#options.keepAliveMs,
@@ -147,10 +148,11 @@ export class Listener {
   #secure(tls: ListenerTls): TlsServer {
     const { allowHalfOpen, handshakeMs, onSocket, onFailure } = this.#options
     const options = tls.options()
-    const server = createTlsServer({ ...options, allowHalfOpen, handshakeTimeout: handshakeMs })
+    const server = createTlsServer({ ...options, handshakeTimeout: handshakeMs })
     setContext(server, options)
     server.on('secureConnection', (socket: TLSSocket) => {
       this.#handshaking.delete(endsOf(socket))
+      socket.allowHalfOpen = allowHalfOpen
       socket.on('error', () => socket.destroy())
       const refusal = tls.refusal(socket)
       if (refusal === null) return onSocket(socket)

@@ -290,6 +290,15 @@ t.test('thousands of stalled handshakes: the oldest give way, and the server ans
   for (const { socket } of wires) socket.destroy()
 })
 
+t.test('a client that leaves before its handshake is done does not keep its connection', async t => {
+  await using server = await running(SERVER, { port: { firstByteMs: 600_000 } })
+  for (const said of [Buffer.of(), Buffer.of(0x16, 0x03, 0x01, 0x02, 0x00)]) {
+    const { socket, closed } = await dial(server.port)
+    socket.end(said)
+    await t.resolves(until(closed, 'the end of the connection'))
+  }
+})
+
 t.test('what is wrong with the files is said in one sentence', async t => {
   const start = (...flags: string[]) =>
     startServer(
