@@ -7,17 +7,21 @@ const DEAD_MS = 300_000
 const IDS = [1n, 2n, 3n, 4n]
 const LEARNER = 4n
 
-/** Who is removed for a newcomer at `url`, after `away` has been away for `ms`. */
+/** Who is removed for a newcomer at `url`, after `away` has had no direct connection for `ms`. */
 function removed(
   away: bigint,
   ms: number,
   url: string,
   replicas: readonly bigint[] = [1n, 2n, 3n],
+  isRelayed = false,
 ): bigint | null {
   const node = {
     members: () => IDS.map(id => ({ id, peerUrls: [`n${id}`], learner: id === LEARNER })),
     status: () => ({ peers: IDS.slice(1).map(id => ({ node: id, connected: id !== away })) }),
-    shards: () => ({ shards: [{ replicas }] }),
+    shards: () => ({
+      shards: [{ replicas }],
+      nodes: IDS.map(id => ({ node: id, connected: id !== away || isRelayed })),
+    }),
   }
   const dead = new DeadMembers(node as unknown as KvNode, DEAD_MS)
   dead.removalFor([url], 0)
@@ -35,4 +39,9 @@ t.test('which member makes way for a newcomer', async t => {
   t.equal(removed(LEARNER, DEAD_MS, 'n4'), null, 'no learner')
   t.equal(removed(2n, DEAD_MS, 'n2', [2n]), null, 'not the only one with a shard')
   t.equal(removed(2n, DEAD_MS, 'n2', [1n, 2n]), null, 'not one that a majority needs')
+})
+
+t.test('a member that is reached through another one is not dead', async t => {
+  t.equal(removed(2n, DEAD_MS, 'spare', [1n, 2n, 3n], true), null)
+  t.equal(removed(2n, 0, 'n2', [1n, 2n, 3n], true), null)
 })

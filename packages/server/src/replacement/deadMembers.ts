@@ -3,7 +3,7 @@ import { encodeMetaCommand } from '@kvorum/placement'
 
 const LOOK_MS = 1_000
 
-type Cluster = Pick<KvNode, 'status' | 'members' | 'shards'>
+type Cluster = Pick<KvNode, 'members' | 'shards'>
 
 /** With --auto-replace: decides which member makes way for a server that asks to join with an empty directory. */
 export class DeadMembers {
@@ -37,7 +37,8 @@ export class DeadMembers {
   }
 
   #look(now: number): void {
-    const away = this.#node.status().peers.filter(({ connected }) => !connected)
+    // Unlike the status, this view also counts a member as connected if another member relays its messages.
+    const away = (this.#node.shards()?.nodes ?? []).filter(({ connected }) => !connected)
     this.#awaySince = new Map(away.map(({ node }) => [node, this.#awaySince.get(node) ?? now]))
   }
 
