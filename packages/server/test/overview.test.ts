@@ -213,3 +213,21 @@ t.test('the doctor knows the whole cluster, and names the worst first', async t 
     ['quotaFull', 'leaderChanges', 'shardHot'],
   )
 })
+
+t.test('the doctor counts the losses that the weakest shard survives', async t => {
+  const members = ['1', '2', '3', '4'].map(id => member(id, WELL)).concat(member('5', null))
+  const found = (...placed: string[]) => {
+    const shards = placed.map((ids, at) => ({ id: at + 1, replicas: ids.split('') }) as never)
+    return diagnose(facts(members, { shards }))
+  }
+  t.match(found('12345'), [{ severity: 'warning', text: /survives the loss of 1 more/ }])
+  t.match(found('123', '345'), [{ severity: 'critical', text: /survives the loss of no other member/ }])
+  t.match(found('1', '5'), [{ severity: 'critical', text: /shard 2 cannot be written/ }])
+})
+
+t.test('members of an older release count towards the majority', async t => {
+  const older = { ...member('2', null), isOlder: true } as const
+  t.match(diagnose(facts([member('1', WELL), older, member('3', null)])), [
+    { member: 'n3', text: /survives the loss of no other member/ },
+  ])
+})

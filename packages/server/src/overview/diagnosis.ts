@@ -7,7 +7,7 @@ import type {
   QuotaUse,
   ShardPlan,
 } from '@kvorum/model'
-import { oneZoneShards } from './zones.js'
+import { oneZoneShards, shardsText } from './zones.js'
 
 /** The cluster as its members tell it, and what this member knows beside that. */
 export interface Facts extends Omit<ClusterReport, 'findings'> {
@@ -58,15 +58,31 @@ const nameOf = ({ name, id }: MemberOverview): string => (name === '' ? id : nam
 const about = (member: MemberOverview | null, found: readonly About[]): Finding[] =>
   found.map(each => ({ member: member === null ? '' : nameOf(member), ...each }))
 
-function silent(member: MemberOverview, { members }: Facts): About[] {
-  if (member.report !== null || member.isOlder === true) return []
+/** A member of an older release sends no report, but is connected. */
+const isRunning = ({ report, isOlder }: MemberOverview): boolean => report !== null || isOlder === true
+
+/** How many more voters may be lost, and what that means. Negative: a majority is lost already. */
+function margin({ members, shards }: Facts): { readonly spare: number; readonly text: string } {
   const voters = members.filter(({ isLearner }) => !isLearner)
-  const answering = voters.filter(({ report }) => report !== null).length
-  const spare = answering - Math.floor(voters.length / 2) - 1
-  const rest =
-    spare < 0
-      ? 'Without a majority nothing can be written'
-      : `The cluster survives the loss of ${spare === 0 ? 'no other member' : `${spare} more`}`
+  const running = new Set(voters.filter(isRunning).map(({ id }) => id))
+  const spareOf = (ids: readonly string[]): number =>
+    ids.filter(id => running.has(id)).length - Math.floor(ids.length / 2) - 1
+  const ofCluster = spareOf(voters.map(({ id }) => id))
+  if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority nothing can be written' }
+  const spare = shards.reduce((least, { replicas }) => Math.min(least, spareOf(replicas)), ofCluster)
+  const stopped = shards.filter(({ replicas }) => spareOf(replicas) < 0).map(({ id }) => id)
+  return {
+    spare,
+    text:
+      spare < 0
+        ? `Without a majority of the replicas, ${shardsText(stopped)} cannot be written`
+        : `The cluster survives the loss of ${spare === 0 ? 'no other member' : `${spare} more`}`,
+  }
+}
+
+function silent(member: MemberOverview, facts: Facts): About[] {
+  if (isRunning(member)) return []
+  const { spare, text: rest } = margin(facts)
   return [
     {
       code: 'memberSilent',

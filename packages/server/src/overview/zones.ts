@@ -44,7 +44,7 @@ function countsIn(members: readonly MemberOverview[]): { readonly zone: string; 
 
 const NAMED_MAX = 3
 
-function shardsText(ids: readonly number[]): string {
+export function shardsText(ids: readonly number[]): string {
   if (ids.length === 1) return `shard ${ids[0]}`
   const more = ids.length - NAMED_MAX
   return `${ids.length} shards (${ids.slice(0, NAMED_MAX).join(', ')}${more > 0 ? ' and more' : ''})`
