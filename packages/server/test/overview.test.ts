@@ -231,3 +231,15 @@ t.test('members of an older release count towards the majority', async t => {
     { member: 'n3', text: /survives the loss of no other member/ },
   ])
 })
+
+t.test('a member that only the asked one cannot reach is behind a broken link, not down', async t => {
+  const seeing = (id: string, isConnected: boolean): MemberOverview =>
+    member(id, { ...WELL, peers: [{ id: '3', isConnected }] })
+  const found = (first: boolean, second: boolean): string[] =>
+    diagnose(facts([seeing('1', first), seeing('2', second), member('3', null)])).map(
+      finding => `${finding.code} ${finding.member}`,
+    )
+  t.same(found(false, true), ['linkBroken n1'])
+  t.same(found(false, false), ['memberSilent n3'])
+  t.same(found(true, true), ['memberSilent n3'], 'it is connected, but does not answer')
+})

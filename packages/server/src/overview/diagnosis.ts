@@ -44,7 +44,7 @@ export function diagnose(facts: Facts): Finding[] {
         ...(isQuotaFull ? [] : shortOfQuota(member.report)),
       ]),
     ),
-    ...brokenLinks(told),
+    ...brokenLinks(told, facts),
     ...about(null, clusterTroubles(facts)),
     ...about(null, oneZoneShards(facts)),
   ]
@@ -58,13 +58,24 @@ const nameOf = ({ name, id }: MemberOverview): string => (name === '' ? id : nam
 const about = (member: MemberOverview | null, found: readonly About[]): Finding[] =>
   found.map(each => ({ member: member === null ? '' : nameOf(member), ...each }))
 
-/** A member of an older release sends no report, but is connected. */
-const isRunning = ({ report, isOlder }: MemberOverview): boolean => report !== null || isOlder === true
+/** The member that gathers the reports has no connection to it, but another member has. */
+function isBehindBrokenLink({ id }: MemberOverview, { members, answeredBy }: Facts): boolean {
+  const isConnected = ({ report }: MemberOverview): boolean | undefined =>
+    report?.peers.find(peer => peer.id === id)?.isConnected
+  return (
+    members.some(each => each.id === answeredBy && isConnected(each) === false) && members.some(isConnected)
+  )
+}
+
+/** Not every member that runs sends a report. */
+const isRunning = (member: MemberOverview, facts: Facts): boolean =>
+  member.report !== null || member.isOlder === true || isBehindBrokenLink(member, facts)
 
 /** How many more voters may be lost, and what that means. Negative: a majority is lost already. */
-function margin({ members, shards }: Facts): { readonly spare: number; readonly text: string } {
+function margin(facts: Facts): { readonly spare: number; readonly text: string } {
+  const { members, shards } = facts
   const voters = members.filter(({ isLearner }) => !isLearner)
-  const running = new Set(voters.filter(isRunning).map(({ id }) => id))
+  const running = new Set(voters.filter(voter => isRunning(voter, facts)).map(({ id }) => id))
   const spareOf = (ids: readonly string[]): number =>
     ids.filter(id => running.has(id)).length - Math.floor(ids.length / 2) - 1
   const ofCluster = spareOf(voters.map(({ id }) => id))
@@ -81,7 +92,7 @@ function margin({ members, shards }: Facts): { readonly spare: number; readonly 
 }
 
 function silent(member: MemberOverview, facts: Facts): About[] {
-  if (isRunning(member)) return []
+  if (isRunning(member, facts)) return []
   const { spare, text: rest } = margin(facts)
   return [
     {
@@ -227,12 +238,12 @@ const notReady = ({ isReady, problems, diskRoom }: MemberReport): About[] =>
         },
       ]
 
-/** Pairs of members that both answer, and do not reach each other. */
-const brokenLinks = (told: readonly Told[]): Finding[] =>
+/** Pairs of members that both run, and do not reach each other. */
+const brokenLinks = (told: readonly Told[], facts: Facts): Finding[] =>
   told.flatMap(member =>
     member.report.peers.flatMap(({ id, isConnected }) => {
-      const other = told.find(each => each.id === id)
-      if (isConnected || other === undefined) return []
+      const other = facts.members.find(each => each.id === id)
+      if (isConnected || other === undefined || !isRunning(other, facts)) return []
       return about(
         member,
         warning(
