@@ -43,7 +43,11 @@ function watched(t: Test, urls: readonly URL[], findings: Finding[]) {
   const warnings: string[] = []
   const warn = (facts: object): void => void warnings.push(JSON.stringify(facts))
   const logger = { debug: () => {}, info: () => {}, warn, error: () => {}, fatal: () => {} }
-  const members: { id: string; report: object | null }[] = ['first', 'self'].map(id => ({ id, report: {} }))
+  const members: { id: string; name: string; report: object | null }[] = ['first', 'self'].map(id => ({
+    id,
+    name: id,
+    report: {},
+  }))
   const overview = {
     cluster: () => Promise.resolve({ cluster: 'c', answeredBy: 'self', members, findings: [...findings] }),
   }
@@ -108,6 +112,22 @@ t.test('a follower tells nothing; without a leader the first that answers does, 
     notices.map(({ state, sentBy, finding }) => `${state} ${sentBy} ${finding.code}`),
     ['raised self slowDisk', 'cleared self slowDisk'],
   )
+})
+
+t.test('a finding does not clear just because its member stops answering', async t => {
+  const { notices, url } = await webhook(t, (_, response) => response.end())
+  const findings = [{ ...FINDING, member: 'first' }]
+  const { members } = watched(t, [url], findings)
+  const told = (): string[] => notices.map(({ state, finding }) => `${state} ${finding.code}`)
+  await until(() => notices.length === 1, 'the notice')
+  members[0]!.report = null
+  findings[0] = { ...FINDING, member: 'first', code: 'memberSilent' }
+  await until(() => told().includes('raised memberSilent'), 'the silence')
+  t.same(told(), ['raised slowDisk', 'raised memberSilent'])
+  members[0]!.report = {}
+  findings.pop()
+  await until(() => notices.length === 4, 'the end of both')
+  t.same(told().slice(2), ['cleared slowDisk', 'cleared memberSilent'])
 })
 
 t.test('findings of one kind about different things are each told', async t => {

@@ -53,7 +53,7 @@ export function diagnose(facts: Facts): Finding[] {
 
 const RANKS = { critical: 0, warning: 1 } as const
 
-const nameOf = ({ name, id }: MemberOverview): string => (name === '' ? id : name)
+export const nameOf = ({ name, id }: MemberOverview): string => (name === '' ? id : name)
 
 const about = (member: MemberOverview | null, found: readonly About[]): Finding[] =>
   found.map(each => ({ member: member === null ? '' : nameOf(member), ...each }))

@@ -1,6 +1,7 @@
 import { unescape } from 'node:querystring'
 import type { ClusterReport, Finding, KvNode } from '@kvorum/model'
 import type { Logger } from '../logging.js'
+import { nameOf } from './diagnosis.js'
 import type { Overview } from './overview.js'
 
 /** What a webhook gets. `text` is what chats show. */
@@ -81,8 +82,19 @@ export class Webhooks {
     const findings = report.findings.filter(
       each => mayRaise || this.#seen.get(keyOf(each))?.isRaised === true,
     )
-    const changes = this.#changes(new Map(findings.map(finding => [keyOf(finding), finding])))
+    const open = [...this.#unverifiable(report), ...findings]
+    const changes = this.#changes(new Map(open.map(finding => [keyOf(finding), finding])))
     for (const { finding, isRaised } of changes) this.#tell(report, finding, isRaised)
+  }
+
+  /** Raised findings that came from the report of a member that now sends none: they may well still hold. */
+  #unverifiable({ members }: ClusterReport): Finding[] {
+    const silent = new Set(members.filter(({ report }) => report === null).map(nameOf))
+    return [...this.#seen.values()]
+      .filter(
+        ({ finding, isRaised }) => isRaised && finding.code !== 'memberSilent' && silent.has(finding.member),
+      )
+      .map(({ finding }) => finding)
   }
 
   #changes(found: ReadonlyMap<string, Finding>): { finding: Finding; isRaised: boolean }[] {
