@@ -200,3 +200,8 @@ t.test('two names of one setting are refused, and both named', async t => {
     /"experimental-corrupt-check-time" and "corrupt-check-time" are the same setting/,
   )
 })
+
+t.test('a duration of 0 means the same as on the command line', async t => {
+  t.match(ofFile('backup-dirs: /backups\nbackup-keep: 0').config.backups, { keepMs: 0 })
+  t.strictSame(ofFile('backend-batch-interval: 0').warnings, [])
+})

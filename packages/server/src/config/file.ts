@@ -59,7 +59,8 @@ function readMapping(content: object): Parsed<FileSettings> {
     const written = scalarText(value)
     if (written === null) return rejected(`has no valid value for "${key}".`)
     if (written === '') continue
-    const isTime = FLAGS[flag].kind === 'duration' && /^[0-9]+$/.test(written)
+    // A plain 0 needs no unit, and some flags give it a meaning of its own.
+    const isTime = FLAGS[flag].kind === 'duration' && /^[0-9]+$/.test(written) && written !== '0'
     if (isTime && Number(written) > 0 && Number(written) < NANOSECONDS_MIN)
       warnings.push(
         `"${key}: ${written}" is a time in nanoseconds, as in etcd; for seconds write ${written}s.`,
