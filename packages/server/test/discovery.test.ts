@@ -13,6 +13,8 @@ const ZONE: Zone = {
   services: {
     '_etcd-server._tcp.example': MEMBERS,
     '_etcd-server-blue._tcp.example': [{ name: 'N1.example', port: 7 }],
+    '_etcd-server._tcp.plain': MEMBERS,
+    '_etcd-server-ssl._tcp.plain': [{ name: '.', port: 0 }],
     '_etcd-server-ssl._tcp.secure': [{ name: 'n1.example', port: 2380 }],
   },
   // The third has not started, and has no address yet.
@@ -55,6 +57,11 @@ t.test('the members that DNS names, and which of them this one is', async t => {
   t.not(one!.self, two!.self)
   const blue = await agreed(configFor('http://127.0.0.1:7', 'example', { suffix: 'blue' }), names)
   t.match(blue, { ok: true, value: { initialCluster: [{ peerUrls: ['http://n1.example:7'] }] } })
+})
+
+t.test('an SRV record with the target "." says that the service is not offered', async t => {
+  const found = await agreed(configFor('http://127.0.0.1:2380', 'plain'), await dns(t))
+  t.match(found, { ok: true, value: { initialCluster: { length: 3 } } })
 })
 
 t.test('the flags', async t => {

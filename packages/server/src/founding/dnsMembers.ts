@@ -1,7 +1,7 @@
 import type { InitialMember, ServerConfig } from '../config/config.js'
 import { accepted, rejected, type Parsed } from '../config/flag.js'
 import { hrefOf } from '../config/urls.js'
-import { addressesOf, inTime, lookUpOnce, pauseBefore, type Names } from './names.js'
+import { addressesOf, inTime, lookUpOnce, pauseBefore, type Names, type ServicePlace } from './names.js'
 import { endpointOf } from './sameAddress.js'
 
 /** Where the members of a new cluster are written down in DNS. */
@@ -49,7 +49,11 @@ async function urlsOf(
     const record = `_${service}${suffix === '' ? '' : `-${suffix}`}._tcp.${domain}`
     const places = await inTime(names.services(record), until)
     if (typeof places === 'string') problems.push(`${record}: ${places}`)
-    else urls.push(...places.map(({ name, port }) => hrefOf({ host: hostOf(name), port, secure })))
+    else if (!places.some(isOffered)) problems.push(`${record}: not offered`)
+    else
+      urls.push(
+        ...places.filter(isOffered).map(({ name, port }) => hrefOf({ host: hostOf(name), port, secure })),
+      )
   }
   return urls.length > 0
     ? accepted([...new Set(urls)].sort())
@@ -58,6 +62,9 @@ async function urlsOf(
 
 /** Names in DNS end with a dot, those in URLs do not. */
 const hostOf = (name: string): string => name.replace(/\.$/, '').toLowerCase()
+
+/** The target "." means that the service is not offered in this domain (RFC 2782). */
+const isOffered = ({ name }: ServicePlace): boolean => hostOf(name) !== ''
 
 /** Those of `urls` that are places of this node. The hosts of others need not be known: they may not have started. */
 async function ownAmong(
