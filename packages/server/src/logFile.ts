@@ -85,12 +85,15 @@ async function tidy(path: string, { ageMsMax, filesMax, compress }: LogRotation)
     return TIME.test(time) && [`${beginning}${time}${end}`, `${beginning}${time}${end}.gz`].includes(name)
   }
   const old = (await readdir(dirname(path))).filter(isOld).sort().reverse()
+  const plain: string[] = []
   for (const [at, name] of old.entries()) {
     const file = join(dirname(path), name)
     const isTooMany = filesMax > 0 && at >= filesMax
     if (isTooMany || (ageMsMax > 0 && Date.now() - (await stat(file)).mtimeMs > ageMsMax)) await rm(file)
-    else if (compress && !name.endsWith('.gz')) await compressFile(file)
+    else if (compress && !name.endsWith('.gz')) plain.push(file)
   }
+  // Last, because it needs the space that removing frees, and may fail.
+  for (const file of plain) await compressFile(file)
 }
 
 /** Under another name until it is whole, so that a crash leaves the lines in one file or the other. */

@@ -113,3 +113,15 @@ t.test('a full file is set aside, and only as many old ones are kept as there sh
   file.makeRoom(2)
   t.equal(readdirSync(folder).length, 5, 'it still has room')
 })
+
+t.test('old files are removed even if a newer one cannot be compressed', async t => {
+  const [oldest, stuck] = ['node-2020-01-01T00-00-00.000.log', 'node-2021-01-01T00-00-00.000.log']
+  // The directory makes the compression fail, as a full disk would.
+  const folder = t.testdir({ 'node.log': 'full', [oldest]: 'a', [stuck]: 'b', [`${stuck}.gz.tmp`]: {} })
+  const rotation = { bytesMax: 4, ageMsMax: 0, filesMax: 2, localTime: false, compress: true }
+  const file = new RotatedFile(join(folder, 'node.log'), rotation)
+  file.makeRoom(1)
+  await file.tidied
+  t.notOk(readdirSync(folder).includes(oldest))
+  t.ok(readdirSync(folder).includes(stuck))
+})
