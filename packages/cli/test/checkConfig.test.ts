@@ -69,3 +69,12 @@ t.test('an empty value stays with its flag', async t => {
   t.equal(status, 0, err)
   t.match(out, `${folder}/new`)
 })
+
+t.test('a new member must be in --initial-cluster, at the URL that it advertises', async t => {
+  const cluster = '--initial-cluster=a=http://127.0.0.1:2380,b=http://127.0.0.2:2380'
+  const checkAs = (...argv: string[]) => check(cluster, `--data-dir=${folder}/new`, ...argv)
+  t.match(await checkAs('--name=c'), { status: 2, err: /--initial-cluster must contain this member, "c"/ })
+  t.match(await checkAs('--name=b'), { status: 2, err: /but --initial-advertise-peer-urls are/ })
+  t.match(await checkAs('--name=a'), { status: 0 })
+  t.match(await checkAs('--name=c', '--auto-join'), { status: 0 })
+})

@@ -5,6 +5,8 @@ import { hostPortOf, type ClientPlace, type Endpoint } from './config/urls.js'
 import { checkFoundData } from './dataDirectory.js'
 import { readKeyFile } from './encryption/keyFile.js'
 import { isBegun } from './foundData.js'
+import { SYSTEM_NAMES, type Names } from './founding/names.js'
+import { agreeOnSelf } from './founding/ownEntry.js'
 import { SILENT } from './logging.js'
 import type { TlsConfig } from './tls/config.js'
 import { CertificateSource } from './tls/source.js'
@@ -16,8 +18,11 @@ export interface Preview {
   readonly warnings: readonly string[]
 }
 
+/** A start waits longer for names, but here somebody waits for the answer. */
+const NAMES: Names = { ...SYSTEM_NAMES, withinMs: 2_000 }
+
 /** Looks at everything that a start would look at, and changes nothing. The reason is that for which it would not start. */
-export async function previewServer(config: ServerConfig): Promise<Parsed<Preview>> {
+export async function previewServer(config: ServerConfig, names: Names = NAMES): Promise<Parsed<Preview>> {
   const hasDirectory = existsSync(config.dataDir)
   const found = hasDirectory ? checkFoundData(config) : accepted([])
   if (!found.ok) return found
@@ -30,6 +35,8 @@ export async function previewServer(config: ServerConfig): Promise<Parsed<Previe
     if (!keys.ok) return keys
   }
   const begun = hasDirectory && isBegun(config.dataDir)
+  const own = begun || config.discovery !== null ? accepted([]) : await checkOwnEntry(config, names)
+  if (!own.ok) return own
   return accepted({
     facts: [
       ['name', config.name],
@@ -40,8 +47,15 @@ export async function previewServer(config: ServerConfig): Promise<Parsed<Previe
       ['members', config.listenPeer.map(urlOf).join(', ')],
       ['cluster', begun ? 'from the data directory' : clusterOf(config)],
     ],
-    warnings: [...config.doubts, ...found.value],
+    warnings: [...config.doubts, ...found.value, ...own.value],
   })
+}
+
+/** The value is the warnings: a name that is unknown now may be known when the server starts. */
+async function checkOwnEntry(config: ServerConfig, names: Names): Promise<Parsed<readonly string[]>> {
+  const agreed = await agreeOnSelf(config, names)
+  if (agreed.ok) return accepted([])
+  return agreed.isUnclear === true ? accepted([agreed.reason]) : agreed
 }
 
 /** Certificates that the server makes itself are made by a start. */

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { previewServer } from '#src/checkConfig.js'
 import { agreeOnSelf } from '#src/founding/ownEntry.js'
 import type { Names } from '#src/founding/names.js'
 import { configOf } from './harness.js'
@@ -75,5 +76,16 @@ t.test('names that nobody knows, or that nobody answers for, end the start in ti
   const late: Names['lookUp'] = host => (asked++ === 0 ? known('not yet') : known(host))
   t.match(await agree('http://node1.example:1', 'http://10.0.0.1:1', { lookUp: late, withinMs: 10_000 }), {
     ok: true,
+  })
+})
+
+t.test('check-config only warns of a name that is not known yet', async t => {
+  const config = configOf(
+    `--data-dir=${t.testdir()}`,
+    '--initial-cluster=default=http://nowhere.example:2380',
+  )
+  t.match(await previewServer(config, NAMES), {
+    ok: true,
+    value: { warnings: [/the name nowhere\.example was not found/] },
   })
 })
