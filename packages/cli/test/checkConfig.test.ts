@@ -78,3 +78,13 @@ t.test('a new member must be in --initial-cluster, at the URL that it advertises
   t.match(await checkAs('--name=a'), { status: 0 })
   t.match(await checkAs('--name=c', '--auto-join'), { status: 0 })
 })
+
+t.test('a missing token key, and a data directory that is a file', async t => {
+  const file = join(folder, 'plain-file')
+  writeFileSync(file, '')
+  t.match(await check(`--data-dir=${file}`), { status: 2, err: /plain-file is not a directory/ })
+  t.match(
+    await check(`--data-dir=${folder}/new`, `--auth-token=jwt,sign-method=RS256,priv-key=${folder}/none.pem`),
+    { status: 2, err: /--auth-token: priv-key .*none\.pem/ },
+  )
+})

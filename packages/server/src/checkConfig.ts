@@ -1,6 +1,7 @@
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
+import { readKeys } from './auth/jwtKeys.js'
 import type { ServerConfig } from './config/config.js'
-import { accepted, type Parsed } from './config/flag.js'
+import { accepted, rejected, type Parsed } from './config/flag.js'
 import { hostPortOf, type ClientPlace, type Endpoint } from './config/urls.js'
 import { checkFoundData } from './dataDirectory.js'
 import { readKeyFile } from './encryption/keyFile.js'
@@ -24,16 +25,12 @@ const NAMES: Names = { ...SYSTEM_NAMES, withinMs: 2_000 }
 /** Looks at everything that a start would look at, and changes nothing. The reason is that for which it would not start. */
 export async function previewServer(config: ServerConfig, names: Names = NAMES): Promise<Parsed<Preview>> {
   const hasDirectory = existsSync(config.dataDir)
+  if (hasDirectory && !statSync(config.dataDir).isDirectory())
+    return rejected(`The data directory ${config.dataDir} is not a directory.`)
   const found = hasDirectory ? checkFoundData(config) : accepted([])
   if (!found.ok) return found
-  for (const side of [config.clientTls, config.peerTls]) {
-    const problem = side === null ? null : await certificateProblem(side, config.dataDir)
-    if (problem !== null) return { ok: false, reason: problem }
-  }
-  if (config.encryptionKeyFile !== '') {
-    const keys = await readKeyFile(config.encryptionKeyFile)
-    if (!keys.ok) return keys
-  }
+  const problem = await keyFilesProblem(config)
+  if (problem !== null) return rejected(problem)
   const begun = hasDirectory && isBegun(config.dataDir)
   const own = begun || config.discovery !== null ? accepted([]) : await checkOwnEntry(config, names)
   if (!own.ok) return own
@@ -56,6 +53,21 @@ async function checkOwnEntry(config: ServerConfig, names: Names): Promise<Parsed
   const agreed = await agreeOnSelf(config, names)
   if (agreed.ok) return accepted([])
   return agreed.isUnclear === true ? accepted([agreed.reason]) : agreed
+}
+
+/** What is wrong with the certificates and keys that the settings name; null: nothing. */
+async function keyFilesProblem(config: ServerConfig): Promise<string | null> {
+  for (const side of [config.clientTls, config.peerTls]) {
+    const problem = side === null ? null : await certificateProblem(side, config.dataDir)
+    if (problem !== null) return problem
+  }
+  if (config.encryptionKeyFile !== '') {
+    const keys = await readKeyFile(config.encryptionKeyFile)
+    if (!keys.ok) return keys.reason
+  }
+  if (config.tokens.kind !== 'jwt') return null
+  const tokenKeys = await readKeys(config.tokens.jwt)
+  return tokenKeys.ok ? null : tokenKeys.reason
 }
 
 /** Certificates that the server makes itself are made by a start. */
