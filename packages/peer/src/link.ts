@@ -47,6 +47,9 @@ export class Link {
   #ready = false
   #closed = false
   #attempts = 0
+  /** Which address to dial next. It moves on only when the peer did not answer at the last one. */
+  #addressAt = 0
+  #isProven = false
   /** The last reason told why TLS does not come about. */
   #told: string | null = null
   #timer: NodeJS.Timeout | null = null
@@ -216,7 +219,7 @@ export class Link {
   #dial(): void {
     const { preface, timing } = this.#options
     const addresses = [...this.#options.addresses, ...this.#alsoAt]
-    const address = addresses[this.#attempts % addresses.length]
+    const address = addresses[this.#addressAt % addresses.length]
     this.#timer = null
     if (address === undefined) return
     const { socket, ready } = dial(address, this.#options.tls)
@@ -281,6 +284,7 @@ export class Link {
   /** The peer takes what we send: only now is the next loss a first one. */
   #proven(): void {
     this.#attempts = 0
+    this.#isProven = true
     this.#heard()
   }
 
@@ -329,6 +333,8 @@ export class Link {
     this.#dropped([...this.#takeWaiting().flatMap(frame => frame.parcels), ...this.#pieces.clear()])
     const delay = Math.min(timing.reconnectMaxMs, timing.reconnectMinMs * 2 ** Math.min(this.#attempts, 10))
     this.#attempts++
+    if (!this.#isProven) this.#addressAt++
+    this.#isProven = false
     this.#timer = setTimeout(() => this.#dial(), delay * (0.5 + random() / 2))
   }
 }

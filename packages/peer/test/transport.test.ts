@@ -88,6 +88,24 @@ t.test('the next address is tried when one does not answer', async t => {
   t.equal(a.events.count('down'), 0)
 })
 
+t.test('after a lost connection, the address that worked is tried first', async t => {
+  const dialled: string[] = []
+  const good = await startFake(t, socket => {
+    dialled.push('good')
+    socket.write(OK)
+  })
+  const bad = await startFake(t, socket => {
+    dialled.push('bad')
+    socket.destroy()
+  })
+  const a = await startNode(t, A, new Map([[B, [good.address, bad.address]]]))
+  await until('up', () => a.events.count('up') === 1)
+  // A sign of life, and then the end.
+  good.sockets[0]!.end(OK)
+  await until('dialled again', () => dialled.length >= 2)
+  t.strictSame(dialled.slice(0, 2), ['good', 'good'])
+})
+
 t.test('back-off doubles up to its bound, with jitter from the given random only', async t => {
   const drawn: number[] = []
   const at: number[] = []
