@@ -1,4 +1,4 @@
-import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -242,4 +242,20 @@ t.test('a member that only the asked one cannot reach is behind a broken link, n
   t.same(found(false, true), ['linkBroken n1'])
   t.same(found(false, false), ['memberSilent n3'])
   t.same(found(true, true), ['memberSilent n3'], 'it is connected, but does not answer')
+})
+
+t.test('events are kept after a line that was cut short, and after the file was deleted', async t => {
+  const folder = t.testdir()
+  const textsAfter = async (found: string, interfere?: (path: string) => void): Promise<string[]> => {
+    const [first, second] = [new EventLog(), new EventLog()]
+    writeFileSync(join(folder, 'events.jsonl'), found)
+    await first.keepIn(folder)
+    interfere?.(join(folder, 'events.jsonl'))
+    first.add('warn', 'new', {})
+    await first.close()
+    await second.keepIn(folder)
+    return second.latest(10).map(({ text }) => text)
+  }
+  t.strictSame(await textsAfter('{"number":1,"te'), ['new'])
+  t.strictSame(await textsAfter(`${'x'.repeat(600 * 1024)}\n`, rmSync), ['new'])
 })

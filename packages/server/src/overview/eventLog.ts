@@ -1,5 +1,5 @@
 import { appendFile, readFile, rename } from 'node:fs/promises'
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS, type ClusterEvent } from '@kvorum/model'
 import type { Logger } from '../logging.js'
@@ -46,6 +46,7 @@ export class EventLog {
   async keepIn(folder: string): Promise<void> {
     const earlier = await Promise.all([FILE_BEFORE, FILE].map(name => readEvents(join(folder, name))))
     this.#fileBytes = earlier[1]!.bytes
+    if (earlier[1]!.isCutShort) this.#unwritten.unshift('\n')
     this.#events = [...earlier.flatMap(({ events }) => events), ...this.#events].slice(-EVENTS_MAX)
     this.#folder = folder
     this.#write()
@@ -138,7 +139,8 @@ export class EventLog {
 
   async #append(folder: string, text: string): Promise<void> {
     if (this.#fileBytes > FILE_BYTES_MAX) {
-      await rename(join(folder, FILE), join(folder, FILE_BEFORE))
+      // It may have been deleted to free space.
+      if (existsSync(join(folder, FILE))) await rename(join(folder, FILE), join(folder, FILE_BEFORE))
       this.#fileBytes = 0
     }
     this.#fileBytes += text.length
@@ -156,8 +158,14 @@ function plainFacts(facts: object): ClusterEvent['facts'] {
   return json.length > FACTS_CHARACTERS_MAX ? {} : (JSON.parse(json) as ClusterEvent['facts'])
 }
 
+interface EventFile {
+  readonly events: OwnEvent[]
+  readonly bytes: number
+  readonly isCutShort: boolean
+}
+
 /** Without lines that were cut short or come from somebody else. */
-async function readEvents(path: string): Promise<{ readonly events: OwnEvent[]; readonly bytes: number }> {
+async function readEvents(path: string): Promise<EventFile> {
   const text = await readFile(path, 'utf8').catch(() => '')
   const events = text.split('\n').flatMap(line => {
     try {
@@ -167,5 +175,5 @@ async function readEvents(path: string): Promise<{ readonly events: OwnEvent[]; 
       return []
     }
   })
-  return { events, bytes: text.length }
+  return { events, bytes: text.length, isCutShort: text !== '' && !text.endsWith('\n') }
 }
