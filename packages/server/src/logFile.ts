@@ -15,9 +15,9 @@ import { makeDirectory } from '@kvorum/storage'
 import type { LogRotation } from './config/logFlags.js'
 
 /** Opens a file to append to it, and makes its folder. */
-export function openToAppend(path: string): number {
+export function openToAppend(path: string, mode = 0o644): number {
   if (!existsSync(dirname(path))) makeDirectory(dirname(path))
-  return openSync(path, 'a', 0o644)
+  return openSync(path, 'a', mode)
 }
 
 /**
@@ -44,14 +44,14 @@ export class RotatedFile {
 
   /** Where the file cannot be set aside, it goes on growing: a log must never stop its server. */
   makeRoom(bytes: number): void {
-    const size = fstatSync(this.#fd).size
+    const { size, mode } = fstatSync(this.#fd)
     if (size === 0 || size + bytes <= this.#rotation.bytesMax) return
     const full = this.#fd
     const time = timeText(new Date(), this.#rotation.localTime)
     try {
       // It is not there where the last try could not open a new one.
       if (existsSync(this.#path)) renameSync(this.#path, oldName(this.#path, time))
-      this.#fd = openToAppend(this.#path)
+      this.#fd = openToAppend(this.#path, mode)
     } catch {
       return
     }
@@ -99,7 +99,8 @@ async function tidy(path: string, { ageMsMax, filesMax, compress }: LogRotation)
 /** Under another name until it is whole, so that a crash leaves the lines in one file or the other. */
 async function compressFile(file: string): Promise<void> {
   const unfinished = `${file}.gz.tmp`
-  await pipeline(createReadStream(file), createGzip(), createWriteStream(unfinished))
+  const { mode } = await stat(file)
+  await pipeline(createReadStream(file), createGzip(), createWriteStream(unfinished, { mode }))
   await rename(unfinished, `${file}.gz`)
   await rm(file)
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
@@ -124,4 +124,18 @@ t.test('old files are removed even if a newer one cannot be compressed', async t
   await file.tidied
   t.notOk(readdirSync(folder).includes(oldest))
   t.ok(readdirSync(folder).includes(stuck))
+})
+
+t.test('rotation keeps the permissions that the log file was given', async t => {
+  const folder = t.testdir({ 'node.log': 'a full file' })
+  const path = join(folder, 'node.log')
+  chmodSync(path, 0o600)
+  const rotation = { bytesMax: 10, ageMsMax: 0, filesMax: 0, localTime: false, compress: true }
+  const file = new RotatedFile(path, rotation)
+  file.makeRoom(1)
+  await file.tidied
+  t.strictSame(
+    readdirSync(folder).map(name => statSync(join(folder, name)).mode & 0o777),
+    [0o600, 0o600],
+  )
 })
