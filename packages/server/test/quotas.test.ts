@@ -44,6 +44,7 @@ t.test('what makes no sense is refused with the reason', async t => {
       size,
     )
   t.match(refused('prefix:a=1GB,PREFIX:a=5MB'), '--quotas limits the bytes of prefix:a twice.')
+  t.match(refused('user:app=1GB,user : app = 5MB'), '--quotas limits the bytes of user:app twice.')
   t.match(refused('user:root=1GB'), 'cannot limit the user root')
   t.match(refused(Array.from({ length: 101 }, (_, i) => `user:u${i}=1`).join()), 'takes 100 quotas at most')
 })

@@ -37,6 +37,7 @@ t.test('a limit that makes no sense is refused', async t => {
   for (const wrong of ['app=5', 'user:=5', 'user:app=0', 'prefix:a=1.5', 'user:app=99999999'])
     t.match(refusal([`--rate-limits=${wrong}`]), `not "${wrong}".`)
   t.same(configured(''), [])
+  t.same(configured('user : app = 5,prefix: /a = 7 / s'), configured('user:app=5,prefix:/a=7'))
   t.match(configured('User:app=5/s'), [{ user: 'app', perSecond: 5 }])
 })
 

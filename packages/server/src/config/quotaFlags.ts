@@ -50,7 +50,7 @@ interface Limit extends Quota {
 const UNLIMITED: Amount = { bytes: Infinity, keys: Infinity }
 
 function parseLimit(item: string): Parsed<Limit> {
-  const [, kind = '', name = '', size = ''] = /^(user|prefix):(.+?)\s*=\s*([^=]*)$/i.exec(item) ?? []
+  const [, kind = '', name = '', size = ''] = /^(user|prefix)\s*:\s*(\S.*?)\s*=\s*([^=]*)$/i.exec(item) ?? []
   if (name === '')
     return rejected(
       `--quotas must be quotas such as prefix:/logs/=100MB, user:app=1GB or prefix:/jobs/=10000keys, not "${item}".`,

@@ -41,7 +41,8 @@ export function parseRates(values: FlagValues): Parsed<readonly RateLimit[]> {
 }
 
 function parseRate(item: string): RateLimit | null {
-  const [, kind, name, count] = /^(user|prefix):(.+)=(\d{1,7})(?:\/s)?$/i.exec(item) ?? []
+  const [, kind, name, count] =
+    /^(user|prefix)\s*:\s*(\S.*?)\s*=\s*(\d{1,7})(?:\s*\/\s*s)?$/i.exec(item) ?? []
   const perSecond = Number(count)
   if (name === undefined || perSecond < 1 || perSecond > PER_SECOND_MAX) return null
   return kind!.toLowerCase() === 'user'
