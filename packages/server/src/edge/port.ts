@@ -51,7 +51,7 @@ export interface Port {
   /** The addresses: none of a file. Rejects with the system's error where the place cannot be bound. */
   listen(place: ClientPlace): Promise<readonly AddressInfo[]>
   readonly connections: number
-  /** No new connections from now on; those that have not spoken yet are closed. */
+  /** No new connections from now on; those still in their TLS handshake are closed. */
   stopListening(): void
   /** Cuts every connection that is left. */
   destroy(): void
