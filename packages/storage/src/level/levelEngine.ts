@@ -6,6 +6,7 @@ import { Batches } from './batches.js'
 import { cutBack, type CutBatches } from './cutBack.js'
 import { ioError, openError, reasonOf } from './levelErrors.js'
 import { LevelLogs } from './levelLogs.js'
+import { claimInProcess } from './lock.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { Moments, type Moment } from './moments.js'
 import type { Database } from './page.js'
@@ -66,6 +67,7 @@ export class LevelEngine implements StateEngine {
   #writes: Promise<void> = Promise.resolve()
   #failure: EngineError | null = null
   #closed = false
+  #release = (): void => undefined
 
   private constructor(
     location: string,
@@ -96,11 +98,15 @@ export class LevelEngine implements StateEngine {
       // First: a database begins to open as soon as it is made.
       const cut = await cutBack(location)
       const all = { ...LEVEL_OPTIONS, ...options }
+      const release = await claimInProcess(location)
       const guard = new TableGuard(location, all.clock)
       try {
         await guard.holdTables()
-        return await LevelEngine.#open(location, all, cut, guard)
+        const engine = await LevelEngine.#open(location, all, cut, guard)
+        engine.#release = release
+        return engine
       } catch (error) {
+        release()
         await guard.close()
         throw error
       }
@@ -250,6 +256,7 @@ export class LevelEngine implements StateEngine {
     try {
       await this.#db.close()
     } finally {
+      this.#release()
       await this.#guard.close()
     }
   }

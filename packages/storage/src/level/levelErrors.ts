@@ -20,13 +20,16 @@ export function ioError(what: 'written' | 'read', error: unknown): EngineError {
   return new EngineError('io', message, { cause: error })
 }
 
+export const lockedError = (location: string, options?: ErrorOptions): EngineError =>
+  new EngineError('locked', `Another process uses the state store ${location}.`, options)
+
 export function openError(location: string, error: unknown): EngineError {
   if (error instanceof EngineError) return error
   const reason = reasonOf(error)
   const cause = { cause: error }
   switch (reason) {
     case 'LEVEL_LOCKED':
-      return new EngineError('locked', `Another process uses the state store ${location}.`, cause)
+      return lockedError(location, cause)
     case 'LEVEL_CORRUPTION':
       return new EngineError(
         'corrupt',

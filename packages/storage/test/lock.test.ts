@@ -1,0 +1,34 @@
+import { execFileSync } from 'node:child_process'
+import { symlinkSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { LevelEngine } from '@kvorum/storage'
+import t from 'tap'
+
+/** 'opened', or the error's code. */
+function openInAnotherProcess(location: string): string {
+  const script = `
+    import { LevelEngine } from ${JSON.stringify(import.meta.resolve('@kvorum/storage'))}
+    const opened = LevelEngine.open(${JSON.stringify(location)}).then(engine => engine.close())
+    process.stdout.write(await opened.then(() => 'opened', error => error.code))`
+  return execFileSync(process.execPath, ['--input-type=module', '-e', script]).toString()
+}
+
+t.test('a store stays locked after a second open in the same process was refused', async t => {
+  const location = t.testdir()
+  const engine = await LevelEngine.open(location)
+  await t.rejects(LevelEngine.open(location), { code: 'locked' })
+  t.equal(openInAnotherProcess(location), 'locked')
+  await engine.close()
+  t.equal(openInAnotherProcess(location), 'opened')
+})
+
+t.test('an open store cannot be opened again by another path', async t => {
+  const root = t.testdir()
+  const [location, link] = [join(root, 'store'), join(root, 'link')]
+  const engine = await LevelEngine.open(location)
+  symlinkSync(location, link, 'junction')
+  for (const path of [link, relative('.', location)])
+    await t.rejects(LevelEngine.open(path), { code: 'locked' }, path)
+  await engine.close()
+  await t.resolves(LevelEngine.open(link).then(again => again.close()))
+})
