@@ -1,8 +1,8 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
-import { createClusterNode, nodeSetup, type Logger } from '@kvorum/server'
+import { createClusterNode, nodeSetup, SILENT, type Logger } from '@kvorum/server'
 import { UNTIMED } from '#src/metrics/disk.js'
 import { freePort } from './freePort.js'
 import { configOf, until } from './harness.js'
@@ -101,3 +101,38 @@ t.test(
     await node.stop()
   },
 )
+
+interface Member {
+  readonly store: string
+  readonly start: () => Promise<KvNode>
+}
+
+async function memberOf(t: Test): Promise<Member> {
+  const dataDir = join(t.testdir(), 'data')
+  const peer = `http://127.0.0.1:${await freePort()}`
+  const config = configOf(
+    ...['--name=n', `--data-dir=${dataDir}`, `--listen-peer-urls=${peer}`, `--initial-cluster=n=${peer}`],
+    ...[`--initial-advertise-peer-urls=${peer}`, '--election-timeout=100', '--heartbeat-interval=20'],
+  )
+  const start = async (): Promise<KvNode> => {
+    const node = await createClusterNode(nodeSetup(config, SILENT, reason => void t.fail(reason)))
+    await until(() => node.status().ready, 'the node')
+    return node
+  }
+  return { store: join(dataDir, 'store-0'), start }
+}
+
+t.test('no key is lost when the state store has lost its CURRENT file', async t => {
+  const { store, start } = await memberOf(t)
+  // The second start moves the first key into a table, and leaves the second in LevelDB's log.
+  for (const key of ['first', 'second']) {
+    const node = await start()
+    await putKey(node, key, Buffer.from(key))
+    await stored(node)
+    await node.stop()
+  }
+  rmSync(join(store, 'state', 'CURRENT'))
+  const node = await start()
+  t.equal(await countKeys(node), 2)
+  await node.stop()
+})

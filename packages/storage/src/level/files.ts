@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs'
 import { open, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /** What LevelDB calls its files. */
 const LOG = /^(\d+)\.log$/
+const TABLE = /^\d+\.ldb$/
 
 /** Numbers of the logs that are there, oldest first. */
 export async function logNumbers(location: string): Promise<number[]> {
@@ -12,6 +14,10 @@ export async function logNumbers(location: string): Promise<number[]> {
     .map(Number)
     .sort((a, b) => a - b)
 }
+
+/** CURRENT names the manifest. Without it LevelDB starts a new store, deletes the tables, and replays its logs. */
+export const hasLostCurrent = async (location: string): Promise<boolean> =>
+  !existsSync(join(location, 'CURRENT')) && (await readdir(location)).some(name => TABLE.test(name))
 
 export const logPath = (location: string, number: number): string =>
   join(location, `${String(number).padStart(6, '0')}.log`)

@@ -4,6 +4,7 @@ import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
 import { Batches } from './batches.js'
 import { cutBack, type CutBatches } from './cutBack.js'
+import { hasLostCurrent } from './files.js'
 import { ioError, openError, reasonOf } from './levelErrors.js'
 import { LevelLogs } from './levelLogs.js'
 import { claimInProcess } from './lock.js'
@@ -101,6 +102,11 @@ export class LevelEngine implements StateEngine {
       const release = await claimInProcess(location)
       const guard = new TableGuard(location, all.clock)
       try {
+        if (await hasLostCurrent(location))
+          throw new EngineError(
+            'corrupt',
+            `The state store ${location} is damaged: its file CURRENT is missing.`,
+          )
         await guard.holdTables()
         const engine = await LevelEngine.#open(location, all, cut, guard)
         engine.#release = release
