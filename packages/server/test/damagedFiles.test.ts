@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
 import { createClusterNode, nodeSetup, SILENT, type Logger } from '@kvorum/server'
+import { markDamaged } from '@kvorum/storage'
 import { UNTIMED } from '#src/metrics/disk.js'
 import { freePort } from './freePort.js'
 import { configOf, until } from './harness.js'
@@ -134,5 +135,14 @@ t.test('no key is lost when the state store has lost its CURRENT file', async t 
   rmSync(join(store, 'state', 'CURRENT'))
   const node = await start()
   t.equal(await countKeys(node), 2)
+  await node.stop()
+})
+
+t.test('a store that is marked as damaged is not set aside while a member has it open', async t => {
+  const { store, start } = await memberOf(t)
+  const node = await start()
+  markDamaged(join(store, 'state'))
+  await t.rejects(start(), { name: 'StartError', message: /^Another process uses the state store / })
+  t.notOk(existsSync(join(store, 'state-damaged')))
   await node.stop()
 })

@@ -1,7 +1,8 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { symlinkSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { LevelEngine } from '@kvorum/storage'
+import { checkUnused, LevelEngine } from '@kvorum/storage'
 import t from 'tap'
 
 /** 'opened', or the error's code. */
@@ -31,4 +32,19 @@ t.test('an open store cannot be opened again by another path', async t => {
     await t.rejects(LevelEngine.open(path), { code: 'locked' }, path)
   await engine.close()
   await t.resolves(LevelEngine.open(link).then(again => again.close()))
+})
+
+t.test('a store that another process has open is found to be in use', async t => {
+  const location = t.testdir()
+  const script = `
+    import { LevelEngine } from ${JSON.stringify(import.meta.resolve('@kvorum/storage'))}
+    const engine = await LevelEngine.open(${JSON.stringify(location)})
+    process.stdin.resume().on('end', () => engine.close())
+    console.log('open')`
+  const other = spawn(process.execPath, ['--input-type=module', '-e', script])
+  await once(other.stdout, 'data')
+  await t.rejects(checkUnused(location), { code: 'locked' })
+  other.stdin.end()
+  await once(other, 'exit')
+  await t.resolves(checkUnused(location))
 })

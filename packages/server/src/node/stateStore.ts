@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { LIMITS, type KvNode } from '@kvorum/model'
 import { META_ROW } from '@kvorum/placement'
 import {
+  checkUnused,
   EncryptedEngine,
   EngineError,
   findDamagedTable,
@@ -141,8 +142,15 @@ export function firstCause(error: unknown): string {
   return error.cause === undefined ? error.message : firstCause(error.cause)
 }
 
+/** For a store that is moved without being opened: the member that marked it may still be running. */
+export const refuseIfInUse = (state: string): Promise<void> =>
+  checkUnused(state).catch((error: unknown) => {
+    throw error instanceof EngineError ? new StartError(error.message) : error
+  })
+
 /** Where one is aside already, no replica has been whole since: it has more than what was begun after it, and stays. */
 async function setAside({ state, aside, removed, times }: StatePlaces, now: number): Promise<void> {
+  await refuseIfInUse(state)
   const recent = (await timesIn(times)).filter(at => Math.abs(now - at) < LIMITS.repairsWithinMs)
   if (recent.length >= LIMITS.repairsMax) {
     throw new StartError(

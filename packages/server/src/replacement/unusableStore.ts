@@ -7,6 +7,7 @@ import { syncDirectory } from '@kvorum/storage'
 import type { ServerConfig } from '../config/config.js'
 import { REPLACED, STORE } from '../foundData.js'
 import type { Logger } from '../logging.js'
+import { refuseIfInUse, statePlaces } from '../node/stateStore.js'
 import { StartError } from '../wiring.js'
 
 /**
@@ -45,6 +46,7 @@ export const replacedStores = (dataDir: string): string[] =>
 /** Before anything in the data directory is opened. */
 export async function setUnusableAside(dataDir: string, logger: Logger): Promise<void> {
   if (!existsSync(join(dataDir, STORE, MARK))) return
+  await refuseIfInUse(statePlaces(join(dataDir, STORE)).state)
   const before = replacedStores(dataDir).length
   if (before >= LIMITS.repairsMax)
     throw new StartError(

@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs'
 import { mkdir, realpath } from 'node:fs/promises'
-import { lockedError } from './levelErrors.js'
+import { ClassicLevel } from 'classic-level'
+import { lockedError, reasonOf } from './levelErrors.js'
 
 /** The real paths of the stores that this process has open. */
 const claimed = new Set<string>()
@@ -19,5 +21,19 @@ export async function claimInProcess(location: string): Promise<() => void> {
   return () => {
     if (isHeld) claimed.delete(path)
     isHeld = false
+  }
+}
+
+/** Throws EngineError if any process has the store open. It does not read or change the data, which may be damaged. */
+export async function checkUnused(location: string): Promise<void> {
+  if (!existsSync(location)) return
+  const release = await claimInProcess(location)
+  try {
+    // With these options every open fails, but only after LevelDB has tried to take the lock.
+    await new ClassicLevel(location, { createIfMissing: false, errorIfExists: true }).open()
+  } catch (error) {
+    if (reasonOf(error) === 'LEVEL_LOCKED') throw lockedError(location, { cause: error })
+  } finally {
+    release()
   }
 }
