@@ -178,3 +178,10 @@ t.test('a copy that is being made is left alone', async t => {
   await tendStrays(join(store, 'log'), SILENT)
   t.notOk(existsSync(copy))
 })
+
+t.test('damage to the lock of a log does not stop a start', async t => {
+  const root = realpathSync(t.testdir({ 'store-0': {}, wal: { 'log-a': {}, 'log-a.lock': { CURRENT: '' } } }))
+  symlinkSync(join(root, 'wal', 'log-a'), join(root, 'store-0', 'log'), 'junction')
+  await t.resolves(placeLog(join(root, 'store-0'), ''))
+  await t.rejects(LevelEngine.open(join(root, 'wal', 'log-a.lock')), { code: 'locked' })
+})

@@ -9,11 +9,19 @@ import {
 } from 'node:fs'
 import { cp, open, readdir, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, resolve, sep } from 'node:path'
-import { EngineError, LevelEngine, makeDirectory, RESERVE_FILE, syncDirectory } from '@kvorum/storage'
+import {
+  checkUnused,
+  EngineError,
+  LevelEngine,
+  makeDirectory,
+  RESERVE_FILE,
+  syncDirectory,
+} from '@kvorum/storage'
 import { StartError } from '../wiring.js'
 import { claimLog } from './logOwner.js'
 import { markFinished, markUnfinished } from './logStrays.js'
 import { openWithReserve } from './startRoom.js'
+import { isDamage } from './stateStore.js'
 
 /**
  * Where the log of a store is:
@@ -148,13 +156,25 @@ const locks = new Map<string, LevelEngine>()
 async function lock(folder: string): Promise<void> {
   if (locks.has(folder)) return
   try {
-    locks.set(
-      folder,
-      await openWithReserve([join(folder, RESERVE_FILE)], () => LevelEngine.open(`${folder}.lock`)),
-    )
+    locks.set(folder, await openWithReserve([join(folder, RESERVE_FILE)], () => openLock(`${folder}.lock`)))
   } catch (error) {
     if (!(error instanceof EngineError)) throw error
     const isUsed = error.code === 'locked'
     throw new StartError(isUsed ? `Another process uses the log in ${folder}.` : error.message)
+  }
+}
+
+/** LevelDB's files, except the one that it locks. */
+const LOCK_CONTENTS = /^(CURRENT|MANIFEST-\d+|\d+\.(log|ldb))$/
+
+/** This LevelDB holds no data, so a damaged one is simply emptied. */
+async function openLock(location: string): Promise<LevelEngine> {
+  try {
+    return await LevelEngine.open(location)
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    await checkUnused(location)
+    for (const name of await readdir(location)) if (LOCK_CONTENTS.test(name)) await rm(join(location, name))
+    return LevelEngine.open(location)
   }
 }
