@@ -1,8 +1,7 @@
 import { open, readdir, readFile, rename, rm, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
-import { makeDirectory, syncDirectory } from '@kvorum/storage'
+import { makeDirectory, makeDurably, syncDirectory } from '@kvorum/storage'
 import { lockDirectory } from './lock.js'
-import { makeDurably } from './makeDurably.js'
 import { BackupError, type NewFile, type Place, type Unlock } from './place.js'
 import { plainFile, type ReadableFile } from './readableFile.js'
 

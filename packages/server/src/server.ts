@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
 import { KVORUM_VERSION, type KvNode } from '@kvorum/model'
 import type { InProcessCalls } from '@kvorum/protocol'
+import { makeDurably } from '@kvorum/storage'
 import { openUsers } from './auth/setup.js'
 import type { ServerConfig } from './config/config.js'
 import { ConnectionThread } from './connectionThread/connectionThread.js'
@@ -147,11 +148,14 @@ async function prepared(given: ServerConfig, parts: ServerParts, logger: Logger)
   const { names = SYSTEM_NAMES, openRegistry = null } = parts
   if (given.autoReplace) await setUnusableAside(given.dataDir, logger)
   const config = isBegun(given.dataDir) ? given : await agreed(given, { names, openRegistry, logger })
-  const directory = prepareDataDirectory(config.dataDir)
-  if (!directory.ok) throw new StartError(directory.reason)
+  const warnings = await makeDurably(config.dataDir, path => {
+    const directory = prepareDataDirectory(path)
+    if (!directory.ok) throw new StartError(directory.reason)
+    return directory.value
+  })
   const found = checkFoundData(config)
   if (!found.ok) throw new StartError(found.reason)
-  for (const warning of [...config.doubts, ...directory.value, ...found.value]) logger.warn({}, warning)
+  for (const warning of [...config.doubts, ...warnings, ...found.value]) logger.warn({}, warning)
   await tellOfRecovery(config.dataDir, logger)
   return config
 }

@@ -4,8 +4,10 @@ import { join } from 'node:path'
 import { Folder } from '@kvorum/backup'
 import { restoreSnapshot } from '@kvorum/server'
 import t, { type Test } from 'tap'
+import { placeLog } from '#src/node/logFolder.js'
 import { run } from './configuration.js'
 import { database, version } from './etcdDatabase.js'
+import { running } from './harness.js'
 
 const OPTIONS = { skip: process.platform === 'win32' && 'Windows does not sync directories' }
 
@@ -45,4 +47,13 @@ t.test('a restore syncs its split keys and the name of the data directory', OPTI
   const splits = syncOf(dataDir, 'store-0', 'splits.json')
   t.not(splits, -1, 'splits.json')
   t.ok(splits >= 0 && syncOf(dataDir, 'store-0') > splits, 'and then its name')
+})
+
+t.test('a start syncs the name of every directory that it creates', OPTIONS, async t => {
+  const root = t.testdir({ data: {}, wal: {} })
+  const syncOf = await watchSyncs(t)
+  await using _ = await running([`--data-dir=${join(root, 'data', 'a', 'b', 'c')}`])
+  await placeLog(join(root, 'store-0'), join(root, 'wal', 'a', 'b', 'c'))
+  for (const top of ['data', 'wal'])
+    for (const parent of ['.', 'a', 'a/b']) t.not(syncOf(root, top, parent), -1, join(top, parent))
 })

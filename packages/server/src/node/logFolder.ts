@@ -14,6 +14,7 @@ import {
   EngineError,
   LevelEngine,
   makeDirectory,
+  makeDurably,
   RESERVE_FILE,
   syncDirectory,
 } from '@kvorum/storage'
@@ -133,7 +134,7 @@ const isBelow = (path: string, directory: string): boolean =>
 async function newFolder(walDir: string): Promise<string> {
   const parent = resolve(walDir)
   try {
-    makeDirectory(parent)
+    await makeDurably(parent, makeDirectory)
     const folder = mkdtempSync(join(parent, 'log-'))
     await syncDirectory(parent)
     // Whoever made that may not let the server read what else is beside it.

@@ -11,7 +11,7 @@ import {
   type StoreWrite,
   type Term,
 } from '@kvorum/model'
-import { BackupError, makeDurably } from '@kvorum/backup'
+import { BackupError } from '@kvorum/backup'
 import type { Machine } from '@kvorum/machine'
 import { votersOf } from '@kvorum/node'
 import { createMetaState, EMPTY_AUTH, metaWrites, type MetaState } from '@kvorum/placement'
@@ -24,6 +24,7 @@ import {
   EncryptedEngine,
   type Engine,
   LevelEngine,
+  makeDurably,
   syncDirectory,
 } from '@kvorum/storage'
 import type { ServerConfig } from '../config/config.js'
