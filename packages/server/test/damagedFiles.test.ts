@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
@@ -145,4 +145,15 @@ t.test('a store that is marked as damaged is not set aside while a member has it
   await t.rejects(start(), { name: 'StartError', message: /^Another process uses the state store / })
   t.notOk(existsSync(join(store, 'state-damaged')))
   await node.stop()
+})
+
+t.test('a start that was refused can be tried again in the same process', async t => {
+  const { store, start } = await memberOf(t)
+  await (await start()).stop()
+  const [log, elsewhere] = [join(store, 'log'), join(store, 'elsewhere')]
+  renameSync(log, elsewhere)
+  await t.rejects(start(), { message: /has no log/ })
+  rmSync(log, { recursive: true })
+  renameSync(elsewhere, log)
+  await t.resolves(start().then(node => node.stop()))
 })

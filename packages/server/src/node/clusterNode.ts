@@ -78,19 +78,25 @@ export async function createClusterNode(setup: NodeSetup): Promise<KvNode> {
   await placeLog(directory, setup.config.walDir)
   await makeDirectories(dataDir, directory, [places.state, places.log])
   const keys = await openDataKeys(directory, setup.config, setup.logger)
+  const held: Held = []
   try {
-    return await createWith(setup, places, directory, keys)
+    return await createWith(setup, places, directory, keys, held)
   } catch (error) {
     keys?.close()
+    await Promise.allSettled(held.map(each => each.close()))
     throw error
   }
 }
+
+/** What a start has opened. If it fails these are closed, so that the same process can try again. */
+type Held = { close(): Promise<void> }[]
 
 async function createWith(
   setup: NodeSetup,
   places: StatePlaces,
   directory: string,
   keys: DataKeys | null,
+  held: Held,
 ): Promise<KvNode> {
   const { dataDir } = setup.config
   const cipher = keys?.cipher ?? null
@@ -111,23 +117,22 @@ async function createWith(
     cipher === null ? null : new StoreEncryption(places, cipher, options, setup.logger, prepare)
   const lastStart = glance.recovered?.kind === 'recovered' ? glance.recovered.boot?.boot : undefined
   const engine = await openState(places, options, setup.logger, Date.now(), encryption, lastStart)
+  held.push(engine)
   if (await moveLog(directory, setup.config.walDir))
     setup.logger.info({ directory: setup.config.walDir }, 'the log was moved to --wal-dir')
   await tendStrays(places.log, setup.logger)
   const logDisk = new FileDisk(places.log)
+  held.push(logDisk)
   const first = { disk: logDisk, opened: await openLog(logDisk, null, known, glance) }
   const { disk, opened } = await mended(first, known, {
     directory: places.log,
     engine,
     logger: setup.logger,
   })
+  if (disk !== logDisk) held.push(disk)
   if (opened.kind === 'refused') throw new StartError(opened.reason)
   const found = opened.kind === 'fresh' ? null : opened.store.log.identity
-  const place = await findPlace(setup, engine, found, directory).catch(async (error: unknown) => {
-    if (opened.kind === 'recovered') await opened.store.close()
-    await engine.close()
-    throw error
-  })
+  const place = await findPlace(setup, engine, found, directory)
   const log = await openOwnLog(setup, { engine, disk, opened, place, directory: places.log, cipher })
   const level = Math.max(
     place.bootstrap.level ?? FIRST_LEVEL,

@@ -77,7 +77,11 @@ export async function openState(
     { directory: places.aside, problem },
     'The state store is damaged. A new one is built from the log and the other members',
   )
-  return readAs(await LevelEngine.open(places.state, options), encryption)
+  const level = await LevelEngine.open(places.state, options)
+  return readAs(level, encryption).catch(async (error: unknown) => {
+    await level.close()
+    throw error
+  })
 }
 
 function tellOfCut({ found: { cut } }: StateEngine, logger: Logger): void {
