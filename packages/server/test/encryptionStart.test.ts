@@ -110,6 +110,33 @@ t.test('the log is encrypted though the state store has to be built anew', async
   t.same(readableIn(store), [])
 })
 
+t.test('a log with damage that the start can mend is encrypted too', async t => {
+  const { store, start } = await memberOf(t)
+  const node = await start({ plain: true })
+  for (const key of ['damaged', 'second', 'third']) await putKey(node, key, Buffer.from('Ada Lovelace'))
+  // This waits until the state store has all three.
+  const held = await node.holdState()
+  held?.close()
+  await node.stop()
+  const segment = join(store, 'log', '0000000000000001.wal')
+  const bytes = readFileSync(segment)
+  writeFileSync(segment, bytes.with(bytes.indexOf('damaged'), 0))
+  t.equal(await countAndStop(await start()), 3)
+  t.same(readableIn(store), [])
+  t.equal(await countAndStop(await start()), 3)
+})
+
+t.test('the log is encrypted though an earlier start ended after it saved its keys', async t => {
+  const { store, keyFile, start } = await memberOf(t)
+  await writeAndStop(await start({ plain: true }))
+  rmSync(join(store, 'state'), { recursive: true })
+  const keys = await DataKeys.open(store, keyFile, SILENT)
+  await keys.save()
+  keys.close()
+  t.equal(await countAndStop(await start()), 1)
+  t.same(readableIn(store), [])
+})
+
 t.test('damage that is found while the store is encrypted is reported as damage', async t => {
   const places = statePlaces(t.testdir())
   const written = await LevelEngine.open(places.state)

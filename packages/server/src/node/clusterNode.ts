@@ -36,7 +36,7 @@ import {
   markDamaged,
 } from '@kvorum/storage'
 import { openDataKeys, type DataKeys } from '../encryption/dataKeys.js'
-import { ENCRYPTED_LEVEL, encryptLog } from '../encryption/encryptLog.js'
+import { ENCRYPTED_LEVEL, encryptLog, encryptRest } from '../encryption/encryptLog.js'
 import { finishEncrypting, StoreEncryption, type Preparations } from '../encryption/storeEncryption.js'
 import { DeadMembers } from '../replacement/deadMembers.js'
 import { isRestoring } from '../snapshot/restore.js'
@@ -133,6 +133,8 @@ async function createWith(
   if (opened.kind === 'refused') throw new StartError(opened.reason)
   const found = opened.kind === 'fresh' ? null : opened.store.log.identity
   const place = await findPlace(setup, engine, found, directory)
+  if (cipher !== null && opened.kind === 'recovered' && opened.recovered.hasPlainEntries)
+    await encryptRest(opened.store, setup.logger)
   const log = await openOwnLog(setup, { engine, disk, opened, place, directory: places.log, cipher })
   const level = Math.max(
     place.bootstrap.level ?? FIRST_LEVEL,

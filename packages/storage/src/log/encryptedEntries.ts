@@ -20,6 +20,10 @@ export const plainKind = (kind: number): number => PLAIN.get(kind) ?? kind
 
 const isEncrypted = (kind: number): boolean => PLAIN.has(kind)
 
+/** Whether records of this kind hold entries that are not encrypted. */
+export const isPlainEntries = (kind: number): boolean =>
+  kind === RECORD_KINDS.entries || kind === RECORD_KINDS.moved
+
 export interface Written {
   readonly kind: RecordKind
   /** Bytes of the payload. */

@@ -61,6 +61,8 @@ export type Recovered =
       readonly peersInDoubt: boolean
       /** Records were lost that may have been a group's only ones: an unknown group may be one of these. */
       readonly groupsInDoubt: boolean
+      /** The files hold entries that are not encrypted, whether or not they are still needed. */
+      readonly hasPlainEntries: boolean
       /** To be run before the log is used. A crash among them is recovered from like any other. */
       readonly repairs: readonly DiskOp[]
       readonly findings: readonly Finding[]
@@ -177,6 +179,7 @@ const createReplay = (log: LogState): Replay => ({
   findings: [],
   allInDoubt: false,
   peersInDoubt: false,
+  hasPlainEntries: false,
   damaged: new Map(),
 })
 
@@ -197,7 +200,8 @@ function* replaySegments(replay: Replay, segments: readonly Segment[], read: Rea
     const bytes = asBuffer(raw)
     const { number, file } = segment
     const salt = segmentSalt(log.identity, number)
-    const content: SegmentBytes = { number, file, bytes, salt, newest, cipher: log.options.cipher }
+    const { cipher } = log.options
+    const content: SegmentBytes = { number, file, bytes, salt, newest, cipher, hasPlainEntries: false }
     const follows = previous === null || previous.number + 1 === number
     if (segment.header === null && newest && follows && firstRecordOf(content) === null) {
       replay.findings.push(finding('unusedSegment', file, 0, ''))
@@ -208,6 +212,7 @@ function* replaySegments(replay: Replay, segments: readonly Segment[], read: Rea
     const end = scanSegment(replay, content, chain)
     log.segments.push({ number, bytes: end.end })
     loose = end.loose
+    replay.hasPlainEntries ||= content.hasPlainEntries
     if (newest) repairs.push(...secureEnd(content, end))
     if (at >= segments.length - CACHED_SEGMENTS) read.set(number, bytes)
     previous = segment
@@ -292,6 +297,7 @@ function conclude(
     level: levelIn(log),
     peersInDoubt: replay.peersInDoubt,
     groupsInDoubt: replay.allInDoubt,
+    hasPlainEntries: replay.hasPlainEntries,
     repairs,
     findings,
   }

@@ -18,6 +18,7 @@ export interface Replay {
   allInDoubt: boolean
   /** What other members' directories looked like may be forgotten. */
   peersInDoubt: boolean
+  hasPlainEntries: boolean
   damaged: Map<GroupId, string>
 }
 

@@ -1,5 +1,5 @@
 import type { DiskCipher } from '../encryption/cipher.js'
-import { plainKind, readPayload } from './encryptedEntries.js'
+import { isPlainEntries, plainKind, readPayload } from './encryptedEntries.js'
 import {
   crcOf,
   RECORD_HEADER_BYTES,
@@ -25,6 +25,8 @@ export interface SegmentBytes {
   readonly cipher: DiskCipher | null
   /** No later segment exists: only here can there be bytes that were never synced. */
   readonly newest: boolean
+  /** Set by the scan when it reads entries that are not encrypted. */
+  hasPlainEntries: boolean
 }
 
 export interface ScanEnd {
@@ -155,6 +157,7 @@ function decodeAt(segment: SegmentBytes, at: number, header: RecordHeader, chain
   }
   const decoded = decodePayload(plainKind(header.kind), header.group, plain, place)
   if (decoded === null) throw unknownRecord(segment, at, header.kind)
+  if (isPlainEntries(header.kind)) segment.hasPlainEntries = true
   return decoded
 }
 
