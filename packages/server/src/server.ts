@@ -132,7 +132,7 @@ interface Telling {
 }
 
 function tellingOf(config: ServerConfig, parts: ServerParts): Telling {
-  const startOver = startingOver(config, parts.again)
+  const startOver = startingOver(config, parts.again, parts.fatal)
   const events = new EventLog()
   const fatal = (reason: string): void => {
     if (startOver !== null && isOutdated(reason)) return startOver()
@@ -223,7 +223,7 @@ function helpersOf(edge: Edge, config: ServerConfig, parts: ServerParts, registr
     helpers.push(new Webhooks(edge.node, edge.overview, config.webhooks, edge.logger))
   if (config.backups !== null) helpers.push(new ScheduledBackups(edge, config, config.backups, registry))
   if (parts.checksServices !== false) helpers.push(checkServices(edge, config, registry))
-  const startOver = startingOver(config, parts.again)
+  const startOver = startingOver(config, parts.again, parts.fatal)
   if (startOver !== null) helpers.push(watchForDamagedLog(edge, startOver))
   return helpers
 }

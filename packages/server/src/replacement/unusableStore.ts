@@ -29,10 +29,19 @@ export const isOutdated = (reason: string): boolean =>
 export function startingOver(
   { autoReplace, dataDir }: Pick<ServerConfig, 'autoReplace' | 'dataDir'>,
   again: ((reason: string) => void) | undefined,
+  fatal: (reason: string) => void,
 ): (() => void) | null {
   if (!autoReplace || again === undefined) return null
   return () => {
-    writeFileSync(join(dataDir, STORE, MARK), '', { mode: 0o600 })
+    const mark = join(dataDir, STORE, MARK)
+    try {
+      writeFileSync(mark, '', { mode: 0o600 })
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException
+      return fatal(
+        `This member has to be replaced, but ${mark} cannot be written (${code}). Check the disk, and start it again.`,
+      )
+    }
     again('Its log may be missing votes and acknowledged writes')
   }
 }
