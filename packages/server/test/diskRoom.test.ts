@@ -107,3 +107,10 @@ t.test('the room of a real disk', async t => {
   t.ok((await freeBytesOf(tmpdir())) > 0)
   await t.rejects(freeBytesOf('/nowhere/at/all'), { code: 'ENOENT' })
 })
+
+const ON_LINUX = { skip: process.platform !== 'linux' && 'needs /proc' }
+
+t.test('a file system that reports no size is not taken for a full one', ON_LINUX, async t => {
+  // It reports zero blocks, like ramfs and a tmpfs without a limit.
+  t.ok((await freeBytesOf('/proc')) >= LARGE)
+})

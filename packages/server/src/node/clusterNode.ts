@@ -51,7 +51,7 @@ import { isInDoubt, mended } from './mendedLog.js'
 import { MetaChecksum } from './metaChecksum.js'
 import { additionOf } from './newMember.js'
 import { findPlace, type Place } from './place.js'
-import { fileSystemOf, roomNeedsOf, type FileSystem } from './roomNeeds.js'
+import { roomNeedsOf, roomOf, type FileSystem } from './roomNeeds.js'
 import { scrub } from './scrubbing.js'
 import { appendWithReserve, writeWithReserve } from './startRoom.js'
 import { openState, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
@@ -106,7 +106,7 @@ async function createWith(
   const glance = await glanceAtLog(glancedDisk, known)
   await glancedDisk.close()
   if (glance.later !== null) throw new StartError(`${glance.later}${lowered(setup.config.level)}`)
-  const { writeBufferBytes } = roomNeedsOf((await fileSystemOf(dataDir)).bytes)
+  const { writeBufferBytes } = roomNeedsOf((await roomOf(dataDir)).bytes)
   const options = { writeBufferBytes }
   const prepare: Preparations = {
     isFirst: keys?.isFirst === true,
@@ -190,7 +190,7 @@ async function startRuntime(
 ): Promise<KvNode> {
   const { config, logger, fatal, again, peerTls, diskTimes, peerTallies, transport } = setup
   const { questions = new Questions() } = setup
-  const look = (): Promise<FileSystem> => fileSystemOf(config.dataDir)
+  const look = (): Promise<FileSystem> => roomOf(config.dataDir)
   const storeRoom = new DiskRoom(look, logger)
   const clientRoom = new ClientRoom(look, () => storeRoom.isAwaited)
   let endTidying = (): void => undefined

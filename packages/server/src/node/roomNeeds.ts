@@ -13,7 +13,13 @@ export async function fileSystemOf(path: string): Promise<FileSystem> {
   return { freeBytes: bavail * bsize, bytes: blocks * bsize }
 }
 
-export const freeBytesOf = async (path: string): Promise<number> => (await fileSystemOf(path)).freeBytes
+/** For deciding whether a write fits. Some file systems report a size of zero, such as ramfs: they count as unlimited. */
+export async function roomOf(path: string): Promise<FileSystem> {
+  const found = await fileSystemOf(path)
+  return found.bytes === 0 ? { freeBytes: Infinity, bytes: Infinity } : found
+}
+
+export const freeBytesOf = async (path: string): Promise<number> => (await roomOf(path)).freeBytes
 
 /** How a node shares out the disk of its data directory. */
 export interface RoomNeeds {
