@@ -110,3 +110,34 @@ t.test('read-only, it offers no changes', async t => {
   await page.getByRole('link', { name: 'a', exact: true }).waitFor()
   t.equal(await page.getByRole('button', { name: 'Revoke' }).count(), 0)
 })
+
+t.test('unsaved text is discarded only after a confirmation', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  await fetch(`${url}/kv/a`, { method: 'PUT', body: 'stored' })
+  const { page, errors } = await openConsole(t, browser, url, { view: 'keys?key=a' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  let [questions, agrees] = [0, false]
+  page.on('dialog', dialog => {
+    questions++
+    void (agrees ? dialog.accept() : dialog.dismiss())
+  })
+
+  await button('Change').click()
+  await page.getByLabel('Value').fill('typed')
+  for (const [at, name] of ['Newest', 'Version before', 'Go'].entries()) {
+    await button(name).click()
+    if (!t.equal(questions, at + 1, `${name} asks first`)) return
+    t.equal(await page.getByLabel('Value').inputValue(), 'typed')
+  }
+
+  agrees = true
+  await fetch(`${url}/kv/a`, { method: 'PUT', body: 'newer' })
+  await button('Newest').click()
+  await page.locator('textarea', { hasText: 'newer' }).waitFor()
+  t.equal(await page.getByLabel('Value').inputValue(), 'newer')
+  await button('Version before').click()
+  await page.locator('pre', { hasText: 'stored' }).waitFor()
+  t.equal(questions, 4, 'unchanged text needs no confirmation')
+  t.strictSame(errors, [])
+})

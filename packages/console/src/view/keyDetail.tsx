@@ -1,4 +1,5 @@
-import { useState } from 'preact/hooks'
+import type { RefObject } from 'preact'
+import { useRef, useState } from 'preact/hooks'
 import { readKey, textOf, utf8 } from '../data/bytes.js'
 import { countText } from '../data/format.js'
 import { deleteKey, leaseText, readVersion, writeKey, type Version } from '../data/gateway.js'
@@ -18,6 +19,10 @@ interface KeyDetailProps {
 
 const QUICKER = 'Somebody else has changed this key. Copy any text that you want to keep, then press Newest.'
 
+/** Asks first if the editor holds text that has not been saved. */
+const mayDiscard = (editor: HTMLTextAreaElement | null): boolean =>
+  editor === null || editor.value === editor.defaultValue || confirm('Discard your unsaved changes?')
+
 /** A key at one revision, with the way to those before. */
 export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
   const key = readKey(name)
@@ -30,7 +35,10 @@ export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
     [name, revision],
   )
   const found = value?.found ?? null
+  const editor = useRef<HTMLTextAreaElement>(null)
   const goTo = (wanted: number): void => {
+    if (!mayDiscard(editor.current)) return
+    if (wanted === 0 && revision === 0) return again()
     setIsEdited(false)
     setRevision(wanted)
   }
@@ -42,7 +50,7 @@ export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
       <h2>
         <code>{name}</code>
       </h2>
-      <History revision={revision} found={found} goTo={goTo} again={again} />
+      <History revision={revision} found={found} goTo={goTo} />
       {refusal?.kind === 'compacted' ? (
         <p>
           Revision {countText(revision)} has been compacted: what the key was then is no longer known, nor
@@ -63,6 +71,7 @@ export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
       {found !== null && !isLoading && mayChange && revision === 0 && (
         <Changes
           found={found}
+          editor={editor}
           isEdited={isEdited}
           setIsEdited={setIsEdited}
           write={async text => {
@@ -93,10 +102,9 @@ interface HistoryProps {
   readonly revision: number
   readonly found: Version | null
   readonly goTo: (revision: number) => void
-  readonly again: () => void
 }
 
-function History({ revision, found, goTo, again }: HistoryProps) {
+function History({ revision, found, goTo }: HistoryProps) {
   return (
     <form
       class="controls"
@@ -113,7 +121,7 @@ function History({ revision, found, goTo, again }: HistoryProps) {
       >
         Version before
       </button>
-      <button type="button" onClick={() => (revision === 0 ? again() : goTo(0))}>
+      <button type="button" onClick={() => goTo(0)}>
         Newest
       </button>
       <label>
@@ -148,6 +156,7 @@ const About = ({ found }: { found: Version }) => (
 
 interface ChangesProps {
   readonly found: Version
+  readonly editor: RefObject<HTMLTextAreaElement | null>
   readonly isEdited: boolean
   readonly setIsEdited: (isEdited: boolean) => void
   readonly write: (text: string) => Promise<void>
@@ -155,7 +164,7 @@ interface ChangesProps {
 }
 
 /** A text field keeps only text as it is, and no carriage returns; other values are for programs. */
-function Changes({ found, isEdited, setIsEdited, write, remove }: ChangesProps) {
+function Changes({ found, editor, isEdited, setIsEdited, write, remove }: ChangesProps) {
   const [problem, setProblem] = useState('')
   const close = (): void => {
     setProblem('')
@@ -182,7 +191,7 @@ function Changes({ found, isEdited, setIsEdited, write, remove }: ChangesProps) 
     >
       <label>
         Value
-        <textarea name="value" rows={12} spellcheck={false} defaultValue={text ?? ''} />
+        <textarea ref={editor} name="value" rows={12} spellcheck={false} defaultValue={text ?? ''} />
       </label>
       {problem !== '' && (
         <p role="alert" class="problem">
