@@ -141,3 +141,18 @@ t.test('unsaved text is discarded only after a confirmation', async t => {
   t.equal(questions, 4, 'unchanged text needs no confirmation')
   t.strictSame(errors, [])
 })
+
+t.test('"Read again" also refreshes the leases that are already listed', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const db = await connect({ endpoints: cluster.endpoints })
+  t.teardown(() => db.close())
+  const lease = await db.lease(600)
+  await db.put('first', '', { lease })
+  const { page } = await openConsole(t, browser, cluster.endpoints[0]!, { view: 'leases' })
+  await page.getByRole('link', { name: 'first' }).waitFor()
+  await db.put('second', '', { lease })
+  await page.getByRole('button', { name: 'Read again' }).click()
+  await page.getByRole('link', { name: 'second' }).waitFor()
+  await page.getByRole('row', { name: 'second' }).getByRole('button', { name: 'Revoke' }).click()
+  t.match(await page.getByRole('dialog').textContent(), 'This deletes 2 keys.')
+})

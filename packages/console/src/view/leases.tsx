@@ -54,7 +54,7 @@ export function Leases() {
             </thead>
             <tbody>
               {ids.value.slice(at * PAGE, (at + 1) * PAGE).map(id => (
-                <LeaseRow key={String(id)} id={id} ended={ids.again} />
+                <LeaseRow key={String(id)} id={id} listing={ids.value} ended={ids.again} />
               ))}
             </tbody>
           </table>
@@ -64,8 +64,15 @@ export function Leases() {
   )
 }
 
-function LeaseRow({ id, ended }: { id: bigint; ended: () => void }) {
-  const { value, refusal } = useLoaded(signal => readLease(id, signal), [id])
+interface LeaseRowProps {
+  readonly id: bigint
+  /** The row is read again whenever this list is. */
+  readonly listing: readonly bigint[] | null
+  readonly ended: () => void
+}
+
+function LeaseRow({ id, listing, ended }: LeaseRowProps) {
+  const { value, refusal } = useLoaded(signal => readLease(id, signal), [id, listing])
   const mayChange = useMayChange()
   return (
     <tr>
