@@ -26,6 +26,8 @@ export class Faults {
   readonly #roads: RoadState
   readonly #history: History
   readonly #stopDrawn: () => void
+  /** The servers that are cut off from the other servers. */
+  readonly #cutOff = new Set<Machine>()
 
   /** @internal */
   constructor(cluster: Cluster, roads: RoadState, history: History, stopDrawn: () => void) {
@@ -71,6 +73,7 @@ export class Faults {
   isolate(node: string, options: { readonly clients?: boolean } = {}): void {
     const machine = this.#find(node)
     this.#history.add(`${node} is cut off`)
+    this.#cutOff.add(machine)
     this.#cluster.network.block(this.#cutsAround(machine))
     if (options.clients !== true) machine.isolate()
   }
@@ -80,6 +83,7 @@ export class Faults {
     const machine = this.#find(node)
     this.#history.add(`${node} is connected again`)
     machine.isolated = false
+    this.#cutOff.delete(machine)
     this.#cluster.network.unblock(this.#cutsAround(machine))
   }
 
@@ -105,6 +109,7 @@ export class Faults {
     this.#history.add('all faults end')
     this.#stopDrawn()
     this.#roads.lossChance = 0
+    this.#cutOff.clear()
     this.#cluster.network.heal()
     this.#cluster.network.calm()
     for (const machine of this.#cluster.machines) {
@@ -123,8 +128,11 @@ export class Faults {
     )
   }
 
+  /** Leaves out the links to isolated servers, which stay blocked until those servers are reconnected. */
   #cutsAround({ node: { station } }: Machine): Cut[] {
-    const others = this.#cluster.machines.filter(({ node }) => node.station !== station)
+    const others = this.#cluster.machines.filter(
+      other => other.node.station !== station && !this.#cutOff.has(other),
+    )
     return others.flatMap(({ node }): Cut[] => [
       [station, node.station],
       [node.station, station],

@@ -226,3 +226,23 @@ t.test('without a session it may have happened, and its error says so', async t 
   t.ok(doubtful.some(key => value.there.has(key)))
   t.ok(doubtful.some(key => !value.there.has(key)))
 })
+
+t.test('reconnecting one server leaves another one isolated', async t => {
+  await simulate({ seed: 1 }, async ({ db, faults, clock }) => {
+    faults.crash('node-3')
+    for (const node of ['node-1', 'node-2']) faults.isolate(node, { clients: true })
+    faults.reconnect('node-1')
+    await clock.sleep(15_000)
+    await t.rejects(db.put('k', 'v'), KvorumError, 'there is no majority')
+    faults.reconnect('node-2')
+    await clock.sleep(15_000)
+    await t.resolves(db.put('k', 'v'))
+    faults.isolate('node-2')
+    faults.heal()
+    faults.crash('node-3')
+    faults.isolate('node-1')
+    faults.reconnect('node-1')
+    await clock.sleep(15_000)
+    await t.resolves(db.put('k', 'v'), 'heal has ended the isolation of node-2')
+  })
+})
