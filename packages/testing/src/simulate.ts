@@ -83,6 +83,7 @@ export async function simulate<Value>(
 }
 
 const NODES_MAX = 9
+const FAULT_SETTINGS = ['crashEvery', 'isolateEvery', 'pauseEvery', 'lastsMax', 'lossChance'] as const
 
 function checked(options: SimulationOptions): Required<SimulationOptions> {
   const { seed = Math.floor(Math.random() * 2 ** 32), nodes = 3, faults = false, secondsMax = 600 } = options
@@ -93,6 +94,12 @@ function checked(options: SimulationOptions): Required<SimulationOptions> {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
     refuse(`nodes must be 1 to ${NODES_MAX}, not ${nodes}`)
   if (!(secondsMax > 0)) refuse(`secondsMax must be above 0, not ${secondsMax}`)
+  for (const name of FAULT_SETTINGS) {
+    const value = typeof faults === 'object' ? (faults[name] ?? 0) : 0
+    if (!Number.isFinite(value) || value < 0)
+      refuse(`faults.${name} must be a finite number, 0 or more, not ${value}`)
+    if (name === 'lossChance' && value > 1) refuse(`faults.lossChance must be 0 to 1, not ${value}`)
+  }
   return { seed, nodes, faults, secondsMax }
 }
 

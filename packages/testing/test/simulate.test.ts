@@ -246,3 +246,12 @@ t.test('reconnecting one server leaves another one isolated', async t => {
     await t.resolves(db.put('k', 'v'), 'heal has ended the isolation of node-2')
   })
 })
+
+t.test('fault settings that are out of range are refused by name', async t => {
+  const wrong = [{ lossChance: 5 }, { crashEvery: -1 }, { pauseEvery: Infinity }, { lastsMax: NaN }]
+  for (const faults of wrong)
+    await t.rejects(
+      simulate({ nodes: 1, faults }, async () => undefined),
+      { code: 'ERR_KV_INVALID_ARGUMENT', message: `faults.${Object.keys(faults)[0]} must be` },
+    )
+})
