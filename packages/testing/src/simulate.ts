@@ -2,6 +2,7 @@ import { KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/cli
 import { SECOND, type Micros, type Schedule } from '@kvorum/sim'
 import type { DrawnFaults } from './drawnFaults.js'
 import type { Faults } from './faults.js'
+import { refuseFakeTimers } from './fakeTimers.js'
 import { named } from './named.js'
 import type { SimulatedClock } from './simulatedClock.js'
 import { World } from './world.js'
@@ -63,6 +64,7 @@ export async function simulate<Value>(
   test: (simulation: Simulation) => Promise<Value>,
 ): Promise<Run<Value>> {
   const { seed, nodes, faults, secondsMax } = checked(options)
+  await refuseFakeTimers()
   const world = new World(seed, nodes)
   const { schedule, history } = world
   try {

@@ -255,3 +255,11 @@ t.test('fault settings that are out of range are refused by name', async t => {
       { code: 'ERR_KV_INVALID_ARGUMENT', message: `faults.${Object.keys(faults)[0]} must be` },
     )
 })
+
+t.test('fake timers are reported instead of making the simulation hang', async t => {
+  const real = globalThis.setImmediate
+  Object.assign(globalThis, { setImmediate: () => undefined })
+  const run = simulate({ seed: 1, nodes: 1 }, ({ db }) => db.put('k', 'v'))
+  Object.assign(globalThis, { setImmediate: real })
+  await t.rejects(run, /fake timers/)
+})
