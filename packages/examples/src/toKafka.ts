@@ -1,4 +1,4 @@
-import type { Producer } from 'kafkajs'
+import type { Message, Producer } from 'kafkajs'
 import type { ChangeBatch, Keyspace } from 'kvorum'
 
 export interface ToKafkaOptions {
@@ -8,6 +8,9 @@ export interface ToKafkaOptions {
   /** Ends the feed. */
   readonly signal: AbortSignal
 }
+
+/** By default, Kafka refuses a batch above 1 MiB. This leaves room for the headers of the messages. */
+const BYTES_MAX = 2 ** 19
 
 /**
  * Sends every change under a prefix to a Kafka topic, in order and at least once. Run it in several processes: one
@@ -26,8 +29,7 @@ export async function toKafka(
 ): Promise<void> {
   const changes = db.changeStream(`streams/kafka/${topic}`, { prefix }, { signal })
   for await (const batch of changes) {
-    const messages = messagesOf(batch)
-    if (messages.length > 0) await producer.send({ topic, messages, acks: -1 })
+    for (const messages of inParts(messagesOf(batch))) await producer.send({ topic, messages, acks: -1 })
     await batch.done()
   }
 }
@@ -39,3 +41,20 @@ const messagesOf = ({ events }: ChangeBatch) =>
     value: kind === 'delete' ? null : Buffer.from(entry.value),
     headers: { revision: String(revision) },
   }))
+
+/** A message that is larger than the limit is sent by itself. */
+function* inParts(messages: readonly Message[]): Generator<Message[]> {
+  let part: Message[] = []
+  let bytes = 0
+  for (const message of messages) {
+    const size = (message.key?.length ?? 0) + (message.value?.length ?? 0)
+    if (part.length > 0 && bytes + size > BYTES_MAX) {
+      yield part
+      part = []
+      bytes = 0
+    }
+    part.push(message)
+    bytes += size
+  }
+  if (part.length > 0) yield part
+}

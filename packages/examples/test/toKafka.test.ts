@@ -4,6 +4,8 @@ import t from 'tap'
 import { toKafka } from '#src/toKafka.js'
 
 const TOPIC = 'orders'
+/** The default of the broker setting `message.max.bytes`. */
+const BATCH_BYTES_MAX = 1_048_588
 
 /** What a topic holds: the messages, each with its key, value and revision. */
 class Topic {
@@ -15,6 +17,8 @@ class Topic {
       this.failures--
       return Promise.reject(new Error('the broker is away'))
     }
+    const bytes = messages.reduce((sum, { key, value }) => sum + (key?.length ?? 0) + (value?.length ?? 0), 0)
+    if (bytes > BATCH_BYTES_MAX) return Promise.reject(new Error('MESSAGE_TOO_LARGE'))
     for (const { key, value, headers } of messages)
       this.messages.push({
         key: String(key),
@@ -63,6 +67,21 @@ t.test('every change reaches the topic in order, over failures and another proce
     t.same(
       topic.messages.map(({ key, value }) => `${key}=${value}`),
       ['orders/1=old', 'orders/2=a', 'orders/1=null', 'orders/2=b', 'orders/3=c'],
+    )
+  })
+})
+
+t.test('a batch that is larger than Kafka accepts is sent in parts', async t => {
+  await simulate({ seed: 6, nodes: 1 }, async ({ db, clock }) => {
+    const topic = new Topic()
+    const keys = Array.from({ length: 30 }, (_, at) => `orders/${100 + at}`)
+    for (const key of keys) await db.put(key, 'x'.repeat(50_000))
+    const stop = new AbortController()
+    clock.timer(5_000, () => stop.abort(new Error('enough')))
+    await t.rejects(toKafka(db, topic, { prefix: 'orders/', topic: TOPIC, signal: stop.signal }), /enough/)
+    t.same(
+      topic.messages.map(({ key }) => key),
+      keys,
     )
   })
 })
