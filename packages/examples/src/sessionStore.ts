@@ -18,8 +18,8 @@ const DAY_MS = 86_400_000
 const REQUEST_MS = 600_000
 
 /**
- * A session store shared by all servers of a site: `app.register(session, { store: new SessionStore(db), ... })`. It
- * also implements the methods that express-session requires.
+ * A session store shared by all servers of a site: `app.register(session, { store: new SessionStore(db), ... })`. For
+ * Express, use `expressStore`.
  *
  *     <name>/live/<id>      the session; deleted after its cookie expires
  *     <name>/ended/<id>     marks a session that was recently destroyed
@@ -60,6 +60,21 @@ export class SessionStore implements FastifyStore {
       .then(() => done(), done)
   }
 
+  /** Extends a session until its cookie expires, without overwriting what other requests have saved in it. */
+  touch(id: string, session: Session, done: Done = () => undefined): void {
+    this.#expiry
+      .write(this.#ttlOf(session), lease =>
+        repeated(() =>
+          this.#db
+            .txn()
+            .if(compare.exists(`live/${id}`))
+            .do(op.put(`live/${id}`, '', { keepValue: true, lease }))
+            .commit(),
+        ),
+      )
+      .then(() => done(), done)
+  }
+
   destroy(id: string, done: Done = () => undefined): void {
     this.#expiry
       .write(REQUEST_MS, lease =>
@@ -80,4 +95,23 @@ export class SessionStore implements FastifyStore {
     const { expires } = cookie
     return expires == null ? this.#ttlMs : Math.max(0, new Date(expires).getTime() - Date.now())
   }
+}
+
+/**
+ * The same store for express-session, which only accepts instances of its own `Store` class:
+ * `app.use(session({ store: expressStore(session.Store, db), ... }))`.
+ */
+export function expressStore<Base extends object>(
+  Store: abstract new () => Base,
+  db: Keyspace,
+  options: SessionStoreOptions = {},
+): Base & Pick<SessionStore, 'get' | 'set' | 'touch' | 'destroy'> {
+  const store = new SessionStore(db, options)
+  // The types of express-session declare the class as abstract.
+  return Object.assign(new (Store as new () => Base)(), {
+    get: store.get.bind(store),
+    set: store.set.bind(store),
+    touch: store.touch.bind(store),
+    destroy: store.destroy.bind(store),
+  })
 }

@@ -1,11 +1,12 @@
 import { EventEmitter, once } from 'node:events'
+import { promisify } from 'node:util'
 import { fastifyCookie } from '@fastify/cookie'
 import { fastifySession } from '@fastify/session'
 import { fastify, type FastifyInstance } from 'fastify'
 import type { KvorumClient } from 'kvorum'
 import { startNode } from 'kvorum/embed'
 import t from 'tap'
-import { SessionStore } from '#src/sessionStore.js'
+import { expressStore, SessionStore } from '#src/sessionStore.js'
 
 declare module 'fastify' {
   interface Session {
@@ -112,4 +113,23 @@ t.test('a stored session that is not JSON is reported to the callback', async t 
   await node.db.put('sessions/live/broken', '{')
   const error = await new Promise(resolve => new SessionStore(node.db).get('broken', resolve))
   t.type(error, SyntaxError)
+})
+
+t.test('the store for Express extends its base class, and keeps active sessions alive', async t => {
+  await using node = await startNode()
+  class Store extends EventEmitter {}
+  const store = expressStore(Store, node.db)
+  t.type(store, Store)
+  const session = (user: string, ms: number) => ({
+    user,
+    cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) },
+  })
+  await promisify(store.set)('id', session('saved', 600_000))
+  await promisify(store.touch)('id', session('outdated', 3_600_000))
+  t.match(await promisify(store.get)('id'), { user: 'saved' })
+  const { lease } = (await node.db.get('sessions/live/id'))!
+  t.ok((await node.db.leaseTimes(lease)).granted > 3_000)
+  await promisify(store.destroy)('id')
+  await promisify(store.touch)('id', session('outdated', 3_600_000))
+  t.equal(await promisify(store.get)('id'), null)
 })
