@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { holds, until } from '../process/until.js'
 import { ready, startMembers, type Member } from './machines.js'
-import { deployed, Program } from './program.js'
+import { deployed, Program, requirePrograms } from './program.js'
 import { report, Traffic } from './traffic.js'
 
+requirePrograms('keepalived', 'curl')
 t.setTimeout(900_000)
 
 const ADDRESS = '10.0.0.10'

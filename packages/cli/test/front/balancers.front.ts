@@ -7,9 +7,10 @@ import { connect } from '@kvorum/client'
 import { certificates } from '../process/certificates.js'
 import { holds } from '../process/until.js'
 import { HERE, leaderOf, ready, startMembers, type Member } from './machines.js'
-import { deployed, Program } from './program.js'
+import { deployed, Program, requirePrograms } from './program.js'
 import { report, Traffic } from './traffic.js'
 
+requirePrograms('haproxy', 'nginx', 'curl')
 t.setTimeout(900_000)
 
 const PORT = 2379

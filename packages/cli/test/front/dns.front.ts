@@ -3,9 +3,10 @@ import type { LookupFunction } from 'node:net'
 import t from 'tap'
 import { holds } from '../process/until.js'
 import { HERE, leaderOf, startMembers } from './machines.js'
-import { deployed, Program } from './program.js'
+import { deployed, Program, requirePrograms } from './program.js'
 import { report, Traffic } from './traffic.js'
 
+requirePrograms('dnsmasq')
 t.setTimeout(900_000)
 
 const NAME = 'kvorum'

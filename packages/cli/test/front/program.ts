@@ -1,5 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { holds } from '../process/until.js'
@@ -7,6 +9,19 @@ import { holds } from '../process/until.js'
 /** A file of the folder deploy, as it is. */
 export const deployed = (path: string): string =>
   fileURLToPath(new URL(`../../../../../deploy/${path}`, import.meta.url))
+
+/** What `startMembers` runs. */
+const NETWORK_TOOLS = ['ip', 'unshare', 'nsenter']
+
+/** Throws if a program is not installed. Call it before anything is started, so that nothing is left running. */
+export function requirePrograms(...names: readonly string[]): void {
+  const folders = (process.env['PATH'] ?? '').split(delimiter)
+  const missing = [...names, ...NETWORK_TOOLS].filter(
+    name => !folders.some(folder => existsSync(join(folder, name))),
+  )
+  if (missing.length > 0)
+    throw new Error(`not found on the PATH: ${missing.join(', ')}; docs/testing.md lists what to install`)
+}
 
 /** One that runs until the end of the test, with what it has logged. */
 export class Program {
