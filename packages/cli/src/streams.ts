@@ -57,7 +57,7 @@ export async function* watchResponses(
  * Servers send this only to a watch that has caught up. The answer to a progress request is no such promise: older etcds
  * send it before the events that are still to come.
  */
-const isPeriodicProgress = ({ events, canceled, watch_id: id }: pb.WatchResponse): boolean =>
+export const isPeriodicProgress = ({ events, canceled, watch_id: id }: pb.WatchResponse): boolean =>
   events.length === 0 && !canceled && id !== ALL_WATCHES
 
 const isRetryable = (error: unknown): error is KvorumError => error instanceof KvorumError && error.retryable

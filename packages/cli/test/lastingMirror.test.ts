@@ -5,11 +5,14 @@ import type { Connection } from '#src/connection.js'
 import { run } from '#src/run.js'
 import { pair, record } from './fakes.js'
 
-/** A cluster whose watches end at once, which ends the mirror. */
+/** A cluster whose watches end after `responses`, which ends the mirror. */
 interface Store {
   readonly keys: Map<string, string>
   readonly revision: number
   readonly compacted: number
+  readonly version?: string
+  /** A minute passes before each one. */
+  readonly responses?: readonly object[]
 }
 
 const storeOf = (keys: readonly string[], revision = 10, compacted = 0): Store => ({
@@ -45,9 +48,16 @@ async function mirror(source: Store, destination: Store, ...flags: string[]): Pr
     const store = options.endpoints[0] === 'source:1' ? source : destination
     const call = async (name: string, request: never): Promise<object> => {
       if (name.endsWith('MemberList')) return { header: { cluster_id: store === source ? 1n : 2n } }
+      if (name.endsWith('Status')) return { version: store.version ?? '3.6.0' }
       return name.endsWith('Txn') ? txn(store, request) : range(store, request)
     }
-    return { ...(await io.connect(options)), call } as Connection
+    async function* watch(): AsyncGenerator<pb.WatchResponse> {
+      for (const response of store.responses ?? []) {
+        await io.pause(60_000)
+        yield codec('etcdserverpb.WatchResponse').fromJson(response)
+      }
+    }
+    return { ...(await io.connect(options)), call, watch } as Connection
   }
   await run({ ...io, connect }, ['make-mirror', 'there:1', '--endpoints=source:1', '--name=m', ...flags])
   return err()
@@ -94,4 +104,28 @@ t.test('a key that would be empty in the destination is skipped', async t => {
   const said = await mirror(storeOf(['a/', 'a/1']), destination, '--prefix=a/', '--no-dest-prefix')
   t.strictSame(copies(destination), ['1'])
   t.match(said, /The key "a\/" is not copied/)
+})
+
+const progress = (revision: number, isRequested: boolean): object => ({
+  header: { revision },
+  watch_id: isRequested ? '-1' : '0',
+})
+
+t.test('the position does not move past events that an older etcd has yet to send', async t => {
+  for (const [version, isRequested, revision] of [
+    ['3.4.23', true, 10],
+    ['3.5.12', true, 10],
+    ['', true, 10],
+    ['3.4.23', false, 20],
+    ['3.4.31', true, 20],
+    ['3.5.13', true, 20],
+    ['3.6.0', true, 20],
+  ] as const) {
+    const destination = storeOf([])
+    await mirror(storeOf(['a/1']), destination, '--prefix=a/')
+    const source = { ...storeOf(['a/1'], 20), version, responses: [progress(20, isRequested)] }
+    await mirror(source, destination, '--prefix=a/')
+    const position: unknown = JSON.parse(destination.keys.get('kvorum/mirrors/m')!)
+    t.match(position, { revision }, `${isRequested ? 'requested' : 'periodic'} progress of "${version}"`)
+  }
 })

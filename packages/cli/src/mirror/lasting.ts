@@ -1,9 +1,11 @@
 import type { Init, pb } from '@kvorum/protocol'
 import { KvorumError } from '@kvorum/client'
 import type { WatchControl } from '../connection.js'
+import { isPeriodicProgress } from '../streams.js'
 import { Lag, type Sighting } from './lag.js'
 import { byRevision, opOf, reasonOf, sizeOf, TXN_BYTES_MAX, type MirrorPlan, type Told } from './mirror.js'
 import type { Position } from './position.js'
+import { hasOrderedProgress } from './progress.js'
 import { differences, isCopied, type Side } from './reconcile.js'
 
 type Op = Init<pb.RequestOp>
@@ -102,10 +104,12 @@ export class LastingMirror {
   /** Until the history from there on is gone. */
   async #follow(from: number): Promise<void> {
     const { connection, range } = this.#source
+    const isOrdered = await hasOrderedProgress(connection)
+    const request = { ...range, start_revision: from, progress_notify: true }
     const control: WatchControl = { askProgress: null }
     const timer = setInterval(() => void this.#look(control), ASK_MS)
     try {
-      for await (const response of connection.watch({ ...range, start_revision: from }, control)) {
+      for await (const response of connection.watch(request, control)) {
         if (response.canceled && response.compact_revision > 0) return
         if (response.canceled) throw new Error(reasonOf(response))
         for (const events of byRevision(response.events)) {
@@ -116,7 +120,10 @@ export class LastingMirror {
           )
           this.#reached(events[0]!.kv!.mod_revision)
         }
-        if (response.events.length === 0) await this.#passed(response.header?.revision ?? 0)
+        if (response.events.length === 0) {
+          const isProof = isOrdered || isPeriodicProgress(response)
+          await this.#passed(isProof ? (response.header?.revision ?? 0) : this.#position.revision!)
+        }
         await this.#compare()
       }
     } finally {
@@ -155,6 +162,8 @@ export class LastingMirror {
   async #compare(): Promise<void> {
     const { compareMs } = this.#plan
     if (compareMs === 0 || this.#told.now() < this.#compareAt) return
+    // It stays due until the position has moved past the compaction.
+    if (!(await this.#sourceHas(this.#position.revision!))) return
     const { corrected, isWhole } = await this.#correct(this.#position.revision!)
     // Where its revision was compacted, the next comparison sees to the rest.
     if (isWhole || corrected > 0) this.#told.compared(corrected)
