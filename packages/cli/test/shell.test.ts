@@ -187,3 +187,15 @@ t.test('the format of the shell applies only to the commands that have it', asyn
   const own = record({ input: 'get k -w table' })
   t.equal(await run(own.io, ['shell', '-w', 'table']), 4, "the command's own flag is still checked")
 })
+
+t.test('the input of a misspelt txn, or of a here-document, is not run as commands', async t => {
+  const rest = '\nmod("k") > "0"\n\nput k then\n\ndel k\n\n'
+  for (const first of ['tnx', 'kvorum -w json TXN -i', 'improt', 'txn <<EOF', "kvorum txn<<'EOF'"]) {
+    const recorder = record({ input: `${first}${rest}` })
+    t.equal(await run(recorder.io, ['shell']), 1)
+    t.strictSame(recorder.calls, [], first)
+    t.strictSame(await requestsAfter(`${first}${rest}^C\nget k`), ['Range'], `${first}, at the prompt`)
+  }
+  for (const first of ['gte k', 'exprot', 'import < file'])
+    t.strictSame(await requestsAfter(`${first}\nget k`), ['Range'], `the shell continues after ${first}`)
+})

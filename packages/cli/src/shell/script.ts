@@ -1,6 +1,6 @@
 import { DONE, FAILED, STOPPED } from '../exitStatus.js'
 import type { Io } from '../io.js'
-import { execute, leavesInput, type Shell } from './session.js'
+import { beforeHereDocument, execute, leavesInput, type Shell } from './session.js'
 import { splitLine } from './words.js'
 
 /** Runs the lines of a file or a pipe. Goes on after a failure, unless told otherwise; the status is that of the first one. */
@@ -33,7 +33,7 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
     begun = split.kind === 'open' ? `${line}\n` : ''
     if (split.kind === 'open') continue
     const refused = split.kind === 'refused' ? split.reason : null
-    const words = split.kind === 'words' ? split.words.map(word => word.text) : []
+    const words = split.kind === 'words' ? split.words.map(word => word.text) : beforeHereDocument(line)
     const endedAt = number
     const { status, isStopped } =
       refused === null ? await runLine(shell, io, words) : { status: refuse(io, refused), isStopped: false }
@@ -42,7 +42,7 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
     first ||= status
     if (isStopped) return first || STOPPED
     if (first !== DONE && stopsAtFailure) return first
-    if (leavesInput(words, status, number > endedAt)) {
+    if (leavesInput(shell, words, status, number > endedAt)) {
       io.say('The script stops here, because the next lines may be the input of that command.')
       return first
     }

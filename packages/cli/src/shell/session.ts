@@ -1,3 +1,4 @@
+import { nearest } from '@kvorum/model'
 import { asNodeTells } from '../byteText.js'
 import type { Command } from '../command.js'
 import { completionTimeout, connectionFor } from '../completion/connection.js'
@@ -47,10 +48,25 @@ export async function execute(shell: Shell, io: Io, line: readonly string[]): Pr
 }
 
 /** Run as commands, the rest of a transaction would carry out both of its branches. */
-export function leavesInput(words: readonly string[], status: number, hasRead: boolean): boolean {
+export function leavesInput(
+  { commands }: Shell,
+  words: readonly string[],
+  status: number,
+  hasRead: boolean,
+): boolean {
   if (status === DONE) return false
-  const [name] = flagsLast(withoutProgram(words), 1)
+  const [typed = ''] = flagsLast(withoutProgram(words), 1)
+  const name = nearest(
+    typed,
+    commands.map(command => command.name.split(' ')[0]!),
+  )
   return name === 'import' || (name === 'txn' && (status === BAD_INPUT || !hasRead))
+}
+
+/** The words before the `<<` of a refused line; none if it does not start a here-document. */
+export function beforeHereDocument(line: string): string[] {
+  const split = splitLine(line.slice(0, Math.max(0, line.indexOf('<<'))))
+  return split.kind === 'words' ? split.words.map(({ text }) => text) : []
 }
 
 /** At a terminal. Ends with Ctrl-D. */
@@ -78,7 +94,10 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
     const line = `${begun}${typed.line}`
     const split = splitLine(line)
     begun = split.kind === 'open' ? `${line}\n` : ''
-    if (split.kind === 'refused') io.say(`Error: ${split.reason}.`)
+    if (split.kind === 'refused') {
+      io.say(`Error: ${split.reason}.`)
+      if (leavesInput(shell, beforeHereDocument(line), FAILED, false)) await ignoreInput(io, prompt)
+    }
     if (split.kind !== 'words') continue
     const words = split.words.map(({ text }) => text)
     history.add(line, words)
@@ -104,7 +123,7 @@ async function runTyped(shell: Shell, prompt: Prompt, words: readonly string[]):
     return ended ?? LEFT
   })
   const isInputOver = status === STOPPED || read.has('ended')
-  if (!isInputOver && leavesInput(words, status, read.has('line'))) await ignoreInput(io, prompt)
+  if (!isInputOver && leavesInput(shell, words, status, read.has('line'))) await ignoreInput(io, prompt)
   return status
 }
 
