@@ -56,7 +56,7 @@ async function findEqualRevision(move: Move, pair: Pair): Promise<void> {
 const bothHave = async ({ source, destination }: Pair, revision: number): Promise<boolean> =>
   !(await isCompacted(source, revision)) && !(await isCompacted(destination, revision))
 
-export async function reportComparison({ io }: Move, pair: Pair, revision: number): Promise<void> {
-  const keys = await compareKeys(pair, revision)
+export async function reportComparison({ io, stop }: Move, pair: Pair, revision: number): Promise<void> {
+  const keys = await compareKeys(pair, revision, stop)
   io.write(`Compared ${keys} ${keys === 1 ? 'key' : 'keys'} at revision ${revision}: no differences.\n`)
 }

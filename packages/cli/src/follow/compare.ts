@@ -16,7 +16,11 @@ function fieldThatDiffers(source: pb.KeyValue, copy: pb.KeyValue): string | null
 }
 
 /** Compares every key at one revision, and throws at the first difference. Returns the number of keys. */
-export async function compareKeys({ source, destination }: Pair, revision: number): Promise<number> {
+export async function compareKeys(
+  { source, destination }: Pair,
+  revision: number,
+  stop: AbortSignal,
+): Promise<number> {
   const [originals, copies] = [
     keysOf(forScans(source), ALL_KEYS, revision),
     keysOf(forScans(destination), ALL_KEYS, revision),
@@ -24,6 +28,7 @@ export async function compareKeys({ source, destination }: Pair, revision: numbe
   const differs = ({ key }: pb.KeyValue, how: string): Error =>
     diverged(`at revision ${revision}, the key ${shown(key)} ${how}`)
   for (let count = 0; ; count++) {
+    stop.throwIfAborted()
     const [original, copy] = await Promise.all([next(originals), next(copies)])
     if (original === null && copy === null) return count
     const order = original === null ? 1 : copy === null ? -1 : compareBytes(original.key, copy.key)

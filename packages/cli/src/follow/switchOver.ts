@@ -25,6 +25,7 @@ export async function switchOver(move: Move, sides: Pair<Side>, limits: SwitchLi
   const run = async (pair: Pair, copier: Copier): Promise<void> => {
     await checkReady(pair)
     await catchUp(move, pair, copier, limits.catchUpMs)
+    move.stop.throwIfAborted()
     const fencedAt = io.now()
     await copyTheRest(move, pair, copier, limits.pauseMs).catch((error: unknown) =>
       rollBack(move, sides.source, error),

@@ -1,0 +1,60 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { KvorumError } from '@kvorum/client'
+import { pb } from '@kvorum/protocol'
+import t from 'tap'
+import type { Connection } from '#src/connection.js'
+import type { Io } from '#src/io.js'
+import { run } from '#src/run.js'
+import { pair, record } from './fakes.js'
+
+interface Outcome {
+  readonly status: number
+  readonly said: string
+  readonly alarmsRaised: number
+  readonly pagesRead: number
+}
+
+type Request = Partial<pb.RangeRequest & pb.AlarmRequest & pb.LeaseGrantRequest>
+
+/** Switches over between two equal etcds with this many pages of keys, and presses Ctrl-C during the call `name`. */
+async function interruptedAt(name: string, pages: number): Promise<Outcome> {
+  const { io, err } = record({
+    answers: {
+      'kvorum.v1.Shard/List': new KvorumError('ERR_KV_UNIMPLEMENTED', 'unknown service'),
+      'etcdserverpb.KV/Range': { kvs: [pair('k', 'v')] },
+    },
+  })
+  const stop = new AbortController()
+  const leases = new Set<bigint | undefined>()
+  let [alarmsRaised, pagesRead] = [0, 0]
+  const connect: Io['connect'] = async options => {
+    const connection = await io.connect(options)
+    const isSource = options.endpoints[0] === 'source:1'
+    let page = 0
+    const call = async (called: 'etcdserverpb.KV/Range', request: Request): Promise<object> => {
+      const is = (method: string): boolean => called.endsWith(`/${method}`)
+      if (is(name)) stop.abort(new Error('stopped by SIGINT'))
+      if (is('Alarm') && request.action === pb.AlarmRequestAlarmAction.ACTIVATE) alarmsRaised++
+      if (is('LeaseGrant')) leases.add(request.ID)
+      if (is('LeaseLeases')) return { leases: [...leases].map(ID => ({ ID })) }
+      const answer = await connection.call(called, request)
+      if (!is('Range')) return answer
+      if (request.count_only !== true) pagesRead = Math.max(pagesRead, ++page)
+      return { ...answer, header: { revision: 7, cluster_id: isSource ? 1n : 2n }, more: page < pages }
+    }
+    return { ...connection, call } as Connection
+  }
+  const own: Io = { ...io, connect, interruption: () => stop.signal, pause: () => nextTurn() }
+  const status = await run(own, ['switch-over', 'there:1', '--endpoints=source:1'])
+  return { status, said: err(), alarmsRaised, pagesRead }
+}
+
+t.test('a switch-over that is interrupted during its checks does not stop writes to the source', async t => {
+  t.match(await interruptedAt('UserList', 1), { status: 1, said: /stopped by SIGINT/, alarmsRaised: 0 })
+})
+
+t.test('an interrupt does not wait for the end of the comparison', async t => {
+  const outcome = await interruptedAt('Range', 100)
+  t.match(outcome, { status: 1, said: /stopped by SIGINT/, alarmsRaised: 0 })
+  t.ok(outcome.pagesRead < 100, `${outcome.pagesRead} pages were read`)
+})
