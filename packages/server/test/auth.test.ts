@@ -569,3 +569,23 @@ t.test(
     t.equal(records.filter(({ rpc }) => rpc === `${AUTH}/Authenticate`).length, 3, 'one record for each call')
   },
 )
+
+t.test('a password that is changed to nothing lets nobody in, until a new one is set', async t => {
+  const { server, port } = await realServer(t.testdir())
+  const caller = new Caller({ port } as Running)
+  const login = (name: string, password: string) => caller.call(`${AUTH}/Authenticate`, { name, password })
+  try {
+    await until(() => server.node.status().ready, 'the node is ready')
+    for (const name of ['root', 'ann']) await caller.call(`${AUTH}/UserAdd`, { name, password: PASSWORD })
+    await caller.call(`${AUTH}/UserGrantRole`, { user: 'root', role: 'root' })
+    await caller.call(`${AUTH}/UserChangePassword`, { name: 'ann' })
+    await caller.call(`${AUTH}/AuthEnable`, {})
+    for (const password of ['', PASSWORD]) await fails(t, login('ann', password), 3, /authentication failed/)
+    const root = withToken((await login('root', PASSWORD)).token)
+    await caller.call(`${AUTH}/UserChangePassword`, { name: 'ann', password: 'new' }, root)
+    await t.resolves(login('ann', 'new'))
+  } finally {
+    caller.client.close()
+    await server.stop()
+  }
+})

@@ -12,6 +12,9 @@ const HASH_BYTES = 32
 const HEAD_BYTES = 4
 const MEMORY_MAX = 128 * 1024 * 1024
 
+/** Matches no password. Unlike an empty hash, which marks a user that never has one, it can be changed later. */
+export const UNUSABLE_HASH: Uint8Array = Uint8Array.of(0)
+
 /**
  * Hashes passwords, few at a time, in the thread pool that syncs and reads of the store share. What waits is
  * bounded: more is refused at once.

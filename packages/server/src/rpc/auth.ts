@@ -2,6 +2,7 @@ import { EMPTY, ok, refuse, type AuthState, type PermissionType, type Result } f
 import { encodeMetaCommand, ROOT, type AuthCommand } from '@kvorum/placement'
 import { pb, type Init, type RpcName } from '@kvorum/protocol'
 import { bcryptText } from '../auth/bcryptHash.js'
+import { UNUSABLE_HASH } from '../auth/passwords.js'
 import { responseHeader, type Edge } from '../edge/edge.js'
 import { requestOptions } from '../edge/requestOptions.js'
 import type { Call, RequestOf, Unary } from './handler.js'
@@ -108,8 +109,9 @@ export const userAdd: Unary<'etcdserverpb.Auth/UserAdd'> = async (
   return hashed.ok ? change(edge, { kind: 'userAdd', name, password: hashed.value }, call) : hashed
 }
 
-/** A bcrypt hash in base64, as etcd takes it. */
+/** A bcrypt hash in base64, as etcd takes it. With none, no password is accepted any more, as in etcd since 3.5. */
 function givenHash(text: string): Result<Uint8Array> {
+  if (text === '') return ok(UNUSABLE_HASH)
   const hash = Buffer.from(text, 'base64')
   return bcryptText(hash) === null ? refuse('authManagementInvalid') : ok(hash)
 }
@@ -120,8 +122,7 @@ export const userChangePassword: Unary<'etcdserverpb.Auth/UserChangePassword'> =
   { name, password, hashedPassword },
   call,
 ) => {
-  const isHashed = password === '' && hashedPassword !== ''
-  const hashed = isHashed ? givenHash(hashedPassword) : await edge.auth.passwords.hash(password)
+  const hashed = password === '' ? givenHash(hashedPassword) : await edge.auth.passwords.hash(password)
   return hashed.ok ? change(edge, { kind: 'userChangePassword', name, password: hashed.value }, call) : hashed
 }
 
