@@ -1,11 +1,13 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
 import t from 'tap'
-import { createAuthority } from '@kvorum/server'
+import { createAuthority, SILENT } from '@kvorum/server'
 import { checkMaterial, type Material, type MaterialFile } from '#src/tls/pem.js'
 import { pemBlocks } from '#src/tls/pemBlocks.js'
 import { readPrivateKey } from '#src/tls/privateKey.js'
 import { judgeRevoked, readRevocationLists } from '#src/tls/revocation.js'
 import { selfSignedPair } from '#src/tls/selfSigned.js'
+import { CertificateSource } from '#src/tls/source.js'
+import { configOf } from './harness.js'
 
 const root = await createAuthority({ name: 'root' })
 const authority = await root.delegate({ name: 'authority' })
@@ -137,4 +139,18 @@ t.test('a self-signed pair whose key was lost with the power is made anew', asyn
   const directory = t.testdir({ 'cert.pem': cert, 'key.pem': '' })
   const pair = await selfSignedPair({ directory, hosts: ['127.0.0.1'], years: 1, flag: '--auto-tls' })
   t.match(checkMaterial({ ...pair, ca: null, crl: null, dial: null }), { ok: true })
+})
+
+t.test('a self-signed certificate that expires is renewed without a restart', async t => {
+  const { clientTls } = configOf('--listen-client-urls=https://127.0.0.1:0', '--auto-tls')
+  const opened = await CertificateSource.open(clientTls!, t.testdir(), SILENT)
+  if (!opened.ok) throw new Error(opened.reason)
+  const source = opened.value
+  t.teardown(() => source.close())
+  const later = source.status.notAfter + 1000
+  t.capture(Date, 'now', () => later)
+  await source.reload()
+  await source.reload()
+  t.ok(source.status.notAfter > later)
+  t.match(source.status, { reloads: 1, failedReloads: 0 })
 })

@@ -71,7 +71,8 @@ export class CertificateSource {
   /** Looks at the files now. */
   async reload(): Promise<void> {
     this.#warnOfOldLists()
-    if (this.#complaint === null && signature(pathsOf(this.config, this.#directory)) === this.#seen) return
+    const isUnchanged = signature(pathsOf(this.config, this.#directory)) === this.#seen
+    if (this.#complaint === null && isUnchanged && !this.#needsRenewal()) return
     const loaded = await load(this.config, this.#directory)
     if (!loaded.ok) return this.#complain(loaded.reason)
     this.#complaint = null
@@ -89,6 +90,10 @@ export class CertificateSource {
   close(): void {
     clearInterval(this.#timer)
     this.#followers.clear()
+  }
+
+  #needsRenewal(): boolean {
+    return this.config.certificate.kind === 'selfSigned' && this.#material.own.notAfter <= Date.now()
   }
 
   #complain(reason: string): void {
