@@ -4,7 +4,7 @@ const count = (entries: number): string => (entries === 1 ? '1 entry' : `${entri
 
 /** What an operator should know of the log of an etcd that was taken over, a line each. */
 export function logLines(log: ReplayedLog, committedOnly: boolean): string[] {
-  const { entries, unsure, index, term, short, members } = log
+  const { entries, unsure, index, term, short, torn, members } = log
   const lines: string[] = []
   if (entries > 0)
     lines.push(
@@ -19,10 +19,15 @@ export function logLines(log: ReplayedLog, committedOnly: boolean): string[] {
     )
   if (short)
     lines.push('Its log ends before its database: a part of the log is lost, perhaps with the last writes.')
+  if (torn)
+    lines.push(
+      'Its log ends in an incomplete write, which was omitted. That is normal after a crash. If this directory is a copy, ' +
+        'check that the copy is complete.',
+    )
   if (members > 1)
     lines.push(
       `That cluster had ${members} members, and this one's data ends at term ${term}, entry ${index}. If another member ` +
-        'ends at a higher term, or at a later entry of the same term, has newer data.',
+        'ends at a higher term, or at a later entry of the same term, it has newer data.',
     )
   return lines
 }

@@ -94,7 +94,7 @@ t.test('the log goes on where the database ends', async t => {
     t.match(await take(), {
       revision: 6,
       keys: ['k=v6@6'],
-      log: { entries: 2, unsure: 1, index: 5, term: 1, short: false, members: 3 },
+      log: { entries: 2, unsure: 1, index: 5, term: 1, short: false, torn: false, members: 3 },
     })
     t.same(readdirSync(etcd, { recursive: true }), before, 'nothing is changed there')
     t.ok(readFileSync(join(etcd, 'member', 'snap', 'db')).equals(files['snap/db']))
@@ -204,7 +204,7 @@ t.test('damage', async t => {
   for (const [what, damaged, outcome] of cases) {
     await t.test(what, async t => {
       const taking = rig(t, { 'snap/db': databaseAt(3), [FIRST]: damaged }).take()
-      if (typeof outcome === 'string') t.same((await taking).keys, [outcome])
+      if (typeof outcome === 'string') t.match(await taking, { keys: [outcome], log: { torn: true } })
       else await t.rejects(taking, { name: 'SnapshotError', message: outcome })
     })
   }

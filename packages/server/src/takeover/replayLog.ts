@@ -19,6 +19,8 @@ export interface ReplayedLog {
   readonly term: Term
   /** The log ends before the database: something of it is lost. */
   readonly short: boolean
+  /** The log ends in an incomplete record, which was left out. */
+  readonly torn: boolean
   /** Of the old cluster. */
   readonly members: number
 }
@@ -54,7 +56,7 @@ export async function replayLog(
   const { auth, alarms } = replay
   return {
     known: { auth, alarms },
-    replayed: { entries: taken.length, unsure, index, term, short: isShort(log), members },
+    replayed: { entries: taken.length, unsure, index, term, short: isShort(log), torn: log.torn, members },
   }
 }
 
