@@ -5,7 +5,7 @@ import { crc32, gunzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { groupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import { createOverlay, createReader, loadMachine, overlaySnapshot, readRange } from '@kvorum/machine'
-import { codec, toRangeOp } from '@kvorum/protocol'
+import { codec, toRangeOp, type Init, type pb } from '@kvorum/protocol'
 import { loadConfig, restoreSnapshot, type Restored, type RestoreRequest } from '@kvorum/server'
 import { LevelEngine } from '@kvorum/storage'
 import { database, version } from './etcdDatabase.js'
@@ -304,6 +304,16 @@ t.test('a transaction that etcd applies and kvorum cannot is not skipped', async
         message: /Entry 5 .* cannot be applied by kvorum .*etcdctl snapshot save/,
       })
     })
+})
+
+t.test('a transaction that is nested too deep to be read is reported as that', async t => {
+  let txn: Init<pb.TxnRequest> = {}
+  for (let depth = 0; depth < 70; depth++) txn = { success: [{ request_txn: txn }] }
+  const bytes = log().entry(5, 1, { txn }).bytes()
+  await t.rejects(rig(t, { 'snap/db': databaseAt(3), [FIRST]: bytes }).take(), {
+    name: 'SnapshotError',
+    message: /Entry 5 .* cannot be read by kvorum .*nested deeper.*etcdctl snapshot save/,
+  })
 })
 
 t.test('a lease that etcd refused for its TTL is not granted', async t => {

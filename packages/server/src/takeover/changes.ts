@@ -49,6 +49,8 @@ export interface LoggedChange {
   readonly sender: Sender
 }
 
+export const USE_SNAPSHOT = 'Start etcd again, run "etcdctl snapshot save", and restore that file instead.'
+
 const NOTHING: Change = { kind: 'nothing' }
 const NOBODY: Sender = { user: '', authRevision: 0 }
 
@@ -59,20 +61,25 @@ const OLD_REQUEST = codec('etcdserverpb.Request')
 export function changeOf(data: Uint8Array, index: number): LoggedChange {
   if (data.length === 0) return { change: NOTHING, sender: NOBODY }
   const request = decoded(data)
-  // The API before v3, by which members told of themselves up to 3.5.
-  if (request === null && isOldRequest(data)) return { change: NOTHING, sender: NOBODY }
-  const change = request === null ? null : (dataChange(request) ?? authChange(request) ?? harmless(request))
+  if (request instanceof MalformedError) {
+    // The API before v3, by which members told of themselves up to 3.5.
+    if (isOldRequest(data)) return { change: NOTHING, sender: NOBODY }
+    throw new SnapshotError(
+      `Entry ${index} of etcd's log cannot be read by kvorum (${request.message}). ${USE_SNAPSHOT}`,
+    )
+  }
+  const change = dataChange(request) ?? authChange(request) ?? harmless(request)
   if (change === null)
     throw new SnapshotError(`Entry ${index} of etcd's log is a request of an unknown kind.`)
-  const { username: user = '', auth_revision: authRevision = 0 } = request?.header ?? {}
+  const { username: user = '', auth_revision: authRevision = 0 } = request.header ?? {}
   return { change, sender: { user, authRevision } }
 }
 
-function decoded(data: Uint8Array): pb.InternalRaftRequest | null {
+function decoded(data: Uint8Array): pb.InternalRaftRequest | MalformedError {
   try {
     return REQUEST.decode(data)
   } catch (error) {
-    if (error instanceof MalformedError) return null
+    if (error instanceof MalformedError) return error
     throw error
   }
 }

@@ -21,7 +21,7 @@ import {
 import { Passwords } from '../auth/passwords.js'
 import { guardOf } from '../snapshot/alarmBucket.js'
 import { SnapshotError } from '../snapshot/sourceFile.js'
-import type { Change, LoggedChange, Sender } from './changes.js'
+import { USE_SNAPSHOT, type Change, type LoggedChange, type Sender } from './changes.js'
 
 /**
  * Carries out what etcd would have carried out at its next start: entries behind its database, in their order, each by
@@ -134,7 +134,4 @@ export async function carryOut(
 }
 
 const tooMuch = (index: number, code: ErrorCode): SnapshotError =>
-  new SnapshotError(
-    `Entry ${index} of etcd's log cannot be applied by kvorum (${code}). ` +
-      'Start etcd again, run "etcdctl snapshot save", and restore that file instead.',
-  )
+  new SnapshotError(`Entry ${index} of etcd's log cannot be applied by kvorum (${code}). ${USE_SNAPSHOT}`)
