@@ -34,6 +34,14 @@ export const EventEventType = { PUT: 0, DELETE: 1 } as const
 /** raftpb.EntryType; open: other numbers can arrive. */
 export const EntryType = { EntryNormal: 0, EntryConfChange: 1, EntryConfChangeV2: 2 } as const
 
+/** raftpb.ConfChangeType; open: other numbers can arrive. */
+export const ConfChangeType = {
+  ConfChangeAddNode: 0,
+  ConfChangeRemoveNode: 1,
+  ConfChangeUpdateNode: 2,
+  ConfChangeAddLearnerNode: 3,
+} as const
+
 /** grpc.health.v1.HealthCheckResponse.ServingStatus; open: other numbers can arrive. */
 export const HealthCheckResponseServingStatus = {
   UNKNOWN: 0,
@@ -680,6 +688,11 @@ export interface HardState {
   readonly commit: number
 }
 
+export interface ConfChange {
+  readonly type: number
+  readonly node_id: bigint
+}
+
 export interface CampaignRequest {
   readonly name: Uint8Array
   readonly lease: bigint
@@ -1139,6 +1152,7 @@ export interface Messages {
   'mvccpb.Event': Event
   'raftpb.Entry': Entry
   'raftpb.HardState': HardState
+  'raftpb.ConfChange': ConfChange
   'v3electionpb.CampaignRequest': CampaignRequest
   'v3electionpb.CampaignResponse': CampaignResponse
   'v3electionpb.LeaderKey': LeaderKey
@@ -1476,6 +1490,7 @@ export const ID_FIELDS: ReadonlySet<string> = new Set([
   'etcdserverpb.WatchResponse.watch_id',
   'leasepb.Lease.ID',
   'mvccpb.KeyValue.lease',
+  'raftpb.ConfChange.node_id',
   'v3electionpb.CampaignRequest.lease',
   'v3electionpb.LeaderKey.lease',
   'v3lockpb.LockRequest.lease',

@@ -1,4 +1,4 @@
-import { codec, type Init, type pb } from '@kvorum/protocol'
+import { codec, pb, type Init } from '@kvorum/protocol'
 import { crc32c } from '@kvorum/storage'
 import { RECORD } from '#src/takeover/logRecords.js'
 
@@ -37,6 +37,11 @@ export class LogWriter {
 
   put(index: number, term: number, value: string, key = 'k'): this {
     return this.entry(index, term, { put: { key: Buffer.from(key), value: Buffer.from(value) } })
+  }
+
+  memberChange(Index: number, Term: number, change: Init<pb.ConfChange>): this {
+    const [Type, Data] = [pb.EntryType.EntryConfChange, codec('raftpb.ConfChange').encode(change)]
+    return this.record(RECORD.entry, codec('raftpb.Entry').encode({ Type, Index, Term, Data }))
   }
 
   committed(commit: number, term = 1): this {

@@ -5,7 +5,7 @@ import { crc32, gunzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { groupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import { createOverlay, createReader, loadMachine, overlaySnapshot, readRange } from '@kvorum/machine'
-import { codec, toRangeOp, type Init, type pb } from '@kvorum/protocol'
+import { codec, pb, toRangeOp, type Init } from '@kvorum/protocol'
 import { loadConfig, restoreSnapshot, type Restored, type RestoreRequest } from '@kvorum/server'
 import { LevelEngine } from '@kvorum/storage'
 import { database, version } from './etcdDatabase.js'
@@ -346,4 +346,20 @@ t.test('damage is not taken for the end of the log where synced writes follow', 
       t.same(taken.keys, ['k=v5@5'])
     })
   }
+})
+
+t.test('changes of members that are only in the log count', async t => {
+  const { ConfChangeAddNode: ADD, ConfChangeRemoveNode: REMOVE } = pb.ConfChangeType
+  const cases = [
+    ['an added member', 1, ADD, 0xabn, 5, { keys: ['k=v5@5'], log: { members: 2, unsure: 1 } }],
+    ['the first member, again', 1, ADD, 1n, 5, { keys: ['k=v6@6'], log: { members: 1, unsure: 0 } }],
+    ['a removed member', 2, REMOVE, 2n, 5, { keys: ['k=v6@6'], log: { members: 1, unsure: 0 } }],
+    ['an uncommitted removal', 2, REMOVE, 2n, 4, { keys: ['k=v5@5'], log: { members: 2, unsure: 2 } }],
+  ] as const
+  for (const [what, members, type, id, commit, wanted] of cases)
+    await t.test(what, async t => {
+      const bytes = log().memberChange(5, 1, { type, node_id: id }).committed(commit).put(6, 1, 'v6').bytes()
+      const files = { 'snap/db': databaseAt(3, MEMBERS.slice(0, members)), [FIRST]: bytes }
+      t.match(await rig(t, files).take({ committedOnly: true }), wanted)
+    })
 })

@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { pb } from '@kvorum/protocol'
 import { bucketOf, openSource, SnapshotError, type SourceFile } from '../snapshot/sourceFile.js'
 import { META_KEYS } from '../snapshot/etcdBuckets.js'
 import { etcdLogFiles, findEtcd, type EtcdDirectory } from './etcdDirectory.js'
@@ -28,7 +29,7 @@ export async function openEtcd(path: string, logFolder: string): Promise<EtcdSou
   const parts = await openParts(directory)
   return {
     ...parts,
-    members: (await bucketOf(parts.source, 'members')).size,
+    members: await countMembers(parts),
     checkUnchanged: () => {
       if (marksOf(filesOf(directory)) !== before)
         throw new SnapshotError(`${path} was changed while it was read: stop its etcd and try again.`)
@@ -86,6 +87,19 @@ async function openWithLog(directory: EtcdDirectory, database: string, least: nu
       ? new SnapshotError(`${error.message} ${aloneHint(directory.member)}`)
       : error
   }
+}
+
+/** etcd applies a change of members once it knows it to be committed, and writes its database later. */
+async function countMembers({ source, log }: Parts): Promise<number> {
+  const ids = new Set((await bucketOf(source, 'members')).keys())
+  const committed = log.entries.slice(0, Math.max(0, log.commit - log.after))
+  for (const { memberChange } of committed) {
+    if (memberChange === null) continue
+    const id = memberChange.node_id.toString(16)
+    if (memberChange.type === pb.ConfChangeType.ConfChangeRemoveNode) ids.delete(id)
+    else if (memberChange.type !== pb.ConfChangeType.ConfChangeUpdateNode) ids.add(id)
+  }
+  return ids.size
 }
 
 /** The last entry of the log whose changes the database has. */

@@ -1,11 +1,12 @@
 import { join } from 'node:path'
 import type { Index, Term } from '@kvorum/model'
-import { codec } from '@kvorum/protocol'
+import { codec, pb } from '@kvorum/protocol'
 import { SnapshotError } from '../snapshot/sourceFile.js'
 import { etcdLogFiles } from './etcdDirectory.js'
 import { LogFile, RECORD, type Chain, type LogRecord, type RecordPlace } from './logRecords.js'
 
 const ENTRY = codec('raftpb.Entry')
+const MEMBER_CHANGE = codec('raftpb.ConfChange')
 const STATE = codec('raftpb.HardState')
 const SNAPSHOT = codec('walpb.LogSnapshot')
 
@@ -16,6 +17,7 @@ export interface Position {
 
 interface EntryPlace extends RecordPlace {
   readonly file: LogFile
+  readonly memberChange: pb.ConfChange | null
 }
 
 /** What an etcd's log says behind one position. */
@@ -63,8 +65,9 @@ export const termAt = ({ terms }: Pick<EtcdLog, 'terms'>, index: Index): Term | 
 function takeRecord(log: EtcdLog, file: LogFile, { kind, data, at, bytes }: LogRecord): void {
   switch (kind) {
     case RECORD.entry: {
-      const { Index: index, Term: term } = ENTRY.decode(data)
-      return takeEntry(log, { index, term }, { file, at, bytes })
+      const { Index: index, Term: term, Type, Data } = ENTRY.decode(data)
+      const memberChange = Type === pb.EntryType.EntryConfChange ? MEMBER_CHANGE.decode(Data) : null
+      return takeEntry(log, { index, term }, { file, at, bytes, memberChange })
     }
     case RECORD.state:
       log.commit = STATE.decode(data).commit
