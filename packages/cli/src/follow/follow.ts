@@ -31,7 +31,8 @@ async function untilSwitched(
   while (!keeper.isSwitched) {
     try {
       await withPair(sides, pair =>
-        withCopier(move, pair, copier => {
+        withCopier(move, pair, async copier => {
+          await resume(move, pair, copier)
           reported.clear()
           return copyAndCompare(move, pair, copier, compareMs)
         }),
@@ -49,10 +50,16 @@ async function untilSwitched(
   }
 }
 
+/** Copies a first revision, if there is one, so that an attempt that is stuck where the last one was prints nothing. */
+async function resume(move: Move, pair: Pair, copier: Copier): Promise<void> {
+  const from = move.equalAt
+  if (from < (await revisionOf(pair.source))) while (move.equalAt === from) await copier.step()
+  move.io.write(`Following from revision ${from}.\n`)
+}
+
 /** Comparisons run beside the copying, so that a large cluster does not fall behind. */
 async function copyAndCompare(move: Move, pair: Pair, copier: Copier, compareMs: number): Promise<never> {
   const { io } = move
-  io.write(`Following from revision ${move.equalAt}.\n`)
   const failed = new AbortController()
   let compareAt = io.now() + compareMs
   for (let target = await revisionOf(pair.source); ; await copier.step()) {

@@ -84,9 +84,10 @@ function checkRevision({ revision }: Change, reached: number): void {
 }
 
 function explained(error: unknown, { revision }: Change): unknown {
+  // If the follower gave up, leases would expire in the destination before the limit has been raised.
   const tooLarge = (flag: string): Error =>
-    new Error(
-      `revision ${revision} is too large for the destination. Restart its members with a higher ${flag}, and follow again.`,
+    new TryAgain(
+      `revision ${revision} is too large for the destination. Restart its members with a higher ${flag}.`,
     )
   if (hasCode(error, 'ERR_KV_TOO_MANY_OPS')) return tooLarge('--max-txn-ops')
   if (hasCode(error, 'ERR_KV_REQUEST_TOO_LARGE')) return tooLarge('--max-request-bytes')

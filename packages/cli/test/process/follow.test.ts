@@ -15,8 +15,11 @@ interface Two {
 }
 
 /** An empty cluster is a copy of any other at its first revision. */
-async function two(t: Test): Promise<Two> {
-  const [here, there] = await Promise.all([Cluster.start(t, { nodes: 1 }), Cluster.start(t, { nodes: 1 })])
+async function two(t: Test, destinationFlags: readonly string[] = []): Promise<Two> {
+  const [here, there] = await Promise.all([
+    Cluster.start(t, { nodes: 1 }),
+    Cluster.start(t, { nodes: 1, flags: destinationFlags }),
+  ])
   const argv = [
     there.endpoints[0]!,
     `--endpoints=${here.endpoints[0]!}`,
@@ -84,4 +87,16 @@ t.test('a destination that cannot be kept equal is refused', async t => {
   t.equal(await revisionOf(destination), 2, 'nothing was written')
   const sharded = await Cluster.start(t, { nodes: 1, flags: ['--initial-split-keys=m'] })
   await refuses('the destination has 2 shards', [sharded.endpoints[0]!, ...argv.slice(1)])
+})
+
+t.test('the follower waits at a write that is too large, so that leases stay alive', async t => {
+  const { source, argv } = await two(t, ['--max-txn-ops=2'])
+  const success = ['a', 'b', 'c'].map(key => ({ request_put: { key: utf8(key) } }))
+  await source.call('etcdserverpb.KV/Txn', { success })
+  const follower = following(t, argv)
+  await follower.printed(/too large/)
+  t.match(await kvorum('switch-over', ...argv), { status: 1, stderr: 'a higher --max-txn-ops' })
+  t.equal(follower.status, null, 'it is still running')
+  t.equal(follower.text.match(/Waiting: revision 2 is too large/g)?.length, 1, follower.text)
+  t.notMatch(follower.text, 'Following from')
 })
