@@ -60,7 +60,12 @@ export function openStream(edge: Edge, rpc: AnyStream, wire: StreamWire): OpenSt
     send: (response, taken = () => {}) => {
       if (over) return
       metrics.calls.message(rpc.labels, 'sent')
-      wire.write(response, taken)
+      // Watch responses are sent from within the node's turn, where an exception would stop the node.
+      try {
+        wire.write(response, taken)
+      } catch (error) {
+        end(isTooLong(error) ? refuse('responseTooLarge').error : failure(edge, rpc.name, error).error)
+      }
     },
     end: error => end(error ?? null),
     flow: reading => {
@@ -100,3 +105,7 @@ export function openStream(edge: Edge, rpc: AnyStream, wire: StreamWire): OpenSt
 }
 
 const CANCELLED: KvError = refuse('canceled').error
+
+/** A message in JSON is one string, and V8 limits the length of strings. */
+const isTooLong = (error: unknown): boolean =>
+  error instanceof RangeError && error.message === 'Invalid string length'
