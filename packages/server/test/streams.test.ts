@@ -1,5 +1,6 @@
 import { constants } from 'node:buffer'
-import { NO_LEASE, utf8, type KvError, type WatchEvent, type WatchResponse } from '@kvorum/model'
+import { LIMITS, NO_LEASE, utf8, type KvError, type WatchEvent, type WatchResponse } from '@kvorum/model'
+import type { pb } from '@kvorum/protocol'
 import { SILENT } from '@kvorum/server'
 import t, { type Test } from 'tap'
 import { closeEdge, createEdge, edgeLimits, type Edge } from '#src/edge/edge.js'
@@ -60,4 +61,24 @@ t.test('a response that cannot be encoded ends its stream, and not the node', as
   })
   t.doesNotThrow(() => broken.hub.deliver(eventsOf(1, 1)))
   t.match(broken.endings, [{ code: 'internal' }])
+})
+
+t.test('a watch stream that is full of events still answers requests', async t => {
+  const written: Partial<pb.WatchResponse>[] = []
+  const { hub, endings } = watching(t, response => void written.push(response as pb.WatchResponse))
+  // The hub sends events for as long as there is any room, so the last ones go past the limit.
+  while (hub.waitingBytes < LIMITS.watchQueueBytesMax) hub.deliver(eventsOf(1, 1_000_000))
+  hub.deliver({ kind: 'created', header, watchId: 1 })
+  hub.deliver({ kind: 'progress', header, watchId: 1 })
+  hub.deliver({ kind: 'canceled', header, watchId: 0, reason: '', compactRevision: 0 })
+  t.same(endings, [])
+  const answers = written.filter(({ events }) => events === undefined)
+  t.match(answers, [{ watch_id: 1n, created: true }, { watch_id: 1n }, { canceled: true }])
+})
+
+t.test('a watch stream ends if its client keeps sending requests and reads nothing', async t => {
+  const { hub, endings } = watching(t, () => {})
+  while (!hub.closed && hub.waitingBytes < 2 * LIMITS.watchQueueBytesMax)
+    hub.deliver({ kind: 'progress', header, watchId: -1 })
+  t.match(endings, [{ code: 'tooManyRequests' }])
 })

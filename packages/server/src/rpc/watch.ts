@@ -10,21 +10,22 @@ interface WatchState {
   creating: number
   /** Ids of open watches. */
   readonly open: Set<number>
-  /** Handed to the transport and not taken yet. */
-  waitingBytes: number
+  /** Handed to the transport and not taken yet: responses with events, and all others. */
+  readonly waitingBytes: { events: number; others: number }
   waitingEvents: number
   halfClosed: boolean
 }
 
 /**
- * One watch stream. The hub may have `watchQueueBytesMax` under way and is told as the transport takes them;
- * a stream that runs past that all the same is cut, its client resumes from the last revision it saw.
+ * One watch stream. The hub holds events back once `watchQueueBytesMax` are under way, and is told as the transport takes
+ * them. It never holds back other responses, so they have the same limit to themselves: a stream that is full of events
+ * can still create and cancel watches. A stream that runs past either limit is cut.
  */
 export const watch: Streaming<'etcdserverpb.Watch/Watch'> = (edge, out) => {
   const state: WatchState = {
     creating: 0,
     open: new Set(),
-    waitingBytes: 0,
+    waitingBytes: { events: 0, others: 0 },
     waitingEvents: 0,
     halfClosed: false,
   }
@@ -34,16 +35,17 @@ export const watch: Streaming<'etcdserverpb.Watch/Watch'> = (edge, out) => {
     edge.state.pendingEvents += events
   }
   const deliver = (response: WatchResponse): void => {
-    if (state.waitingBytes > LIMITS.watchQueueBytesMax) return out.end(refuse('tooManyRequests').error)
+    const share = response.kind === 'events' ? 'events' : 'others'
+    if (state.waitingBytes[share] > LIMITS.watchQueueBytesMax) return out.end(refuse('tooManyRequests').error)
     note(state, response)
     const bytes = watchResponseBytes(response)
     const events = response.kind === 'events' ? response.events.length : 0
-    state.waitingBytes += bytes
+    state.waitingBytes[share] += bytes
     waiting(events)
     const pieces = fragments(response, edge.limits.requestBytesMax)
     pieces.forEach((piece, at) => {
       const taken = (): void => {
-        state.waitingBytes -= bytes
+        state.waitingBytes[share] -= bytes
         if (state.waitingEvents > 0) waiting(-events)
         stream.consumed(bytes)
       }
