@@ -1,11 +1,20 @@
 import { constants } from 'node:buffer'
-import { LIMITS, NO_LEASE, utf8, type KvError, type WatchEvent, type WatchResponse } from '@kvorum/model'
+import {
+  ALL_KEYS,
+  LIMITS,
+  NO_LEASE,
+  utf8,
+  type KvError,
+  type WatchEvent,
+  type WatchResponse,
+} from '@kvorum/model'
 import type { pb } from '@kvorum/protocol'
 import { SILENT } from '@kvorum/server'
 import t, { type Test } from 'tap'
 import { closeEdge, createEdge, edgeLimits, type Edge } from '#src/edge/edge.js'
 import { openStream, type StreamWire } from '#src/edge/stream.js'
 import type { CallMeta } from '#src/rpc/handler.js'
+import { watchKeys } from '#src/rpc/keyWatch.js'
 import { REGISTRY, type AnyStream } from '#src/rpc/registry.js'
 import { FakeNode, type FakeWatch } from './fakeNode.js'
 import { configOf } from './harness.js'
@@ -81,4 +90,14 @@ t.test('a watch stream ends if its client keeps sending requests and reads nothi
   while (!hub.closed && hub.waitingBytes < 2 * LIMITS.watchQueueBytesMax)
     hub.deliver({ kind: 'progress', header, watchId: -1 })
   t.match(endings, [{ code: 'tooManyRequests' }])
+})
+
+t.test("the server's own watches take a revision with very many events", async t => {
+  const node = new FakeNode()
+  const plan = { range: ALL_KEYS, from: 0, noPut: false }
+  const watch = watchKeys(edgeOver(t, node), plan, new AbortController().signal)
+  const [hub] = node.streams
+  hub!.deliver(eventsOf(300_000, 0))
+  t.match(await watch.next(), { ok: true, value: { event: { kind: 'put' } } })
+  watch.close()
 })

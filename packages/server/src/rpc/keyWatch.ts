@@ -1,4 +1,4 @@
-import { ok, refuse, watchResponseBytes } from '@kvorum/model'
+import { ok, Queue, refuse, watchResponseBytes } from '@kvorum/model'
 import type {
   KeyRange,
   KvError,
@@ -30,7 +30,7 @@ export interface KeyWatchPlan {
 
 /** Ends with 'canceled' when the signal aborts, with 'stopped' when the server stops. */
 export function watchKeys(edge: Edge, plan: KeyWatchPlan, signal: AbortSignal): KeyWatch {
-  const arrived: { readonly seen: Seen | null; readonly bytes: number }[] = []
+  const arrived = new Queue<{ readonly seen: Seen | null; readonly bytes: number }>()
   let over: KvError | null = null
   let wake = (): void => {}
   const end = (error: KvError): void => {
@@ -43,7 +43,7 @@ export function watchKeys(edge: Edge, plan: KeyWatchPlan, signal: AbortSignal): 
   const stream = edge.node.openWatch(response => {
     if (response.kind === 'refused' && response.code !== 'authOutdated')
       return end(refuse(response.code).error)
-    arrived.push(...seenIn(response))
+    for (const each of seenIn(response)) arrived.push(each)
     wake()
   })
   const close = (): void => {
