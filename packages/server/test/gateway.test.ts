@@ -294,6 +294,17 @@ t.test('keep-alive: one result per object, then the end', async t => {
   t.match(snapshot, { status: 503, body: { error: { grpc_code: 14 } } })
 })
 
+t.test('streams with a single request: an empty body is the empty message', async t => {
+  await using server = await running()
+  server.node.refusal = 'noLeader'
+  for (const path of ['/v3/maintenance/snapshot', '/v3/election/observe']) {
+    const empty = stream(server, path)
+    empty.request.end()
+    await until(empty.ended, `an answer from ${path}`)
+    t.strictSame(empty.lines(), [(await post(server, path, {})).body], path)
+  }
+})
+
 t.test('a slow body holds nobody; a slow header is cut', async t => {
   await using server = await running()
   const slow = await dial(server.port)

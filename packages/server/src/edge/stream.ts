@@ -33,6 +33,7 @@ export function openStream(edge: Edge, rpc: AnyStream, wire: StreamWire): OpenSt
   const begun = performance.now()
   const { metrics, state, leader } = edge
   let over = false
+  let lacksRequest = !rpc.rpc.requestStream
   metrics.calls.started(rpc.labels)
   const ended = auditedStream(edge, rpc, wire.meta)
 
@@ -95,9 +96,14 @@ export function openStream(edge: Edge, rpc: AnyStream, wire: StreamWire): OpenSt
     receive: input =>
       guarded(() => {
         metrics.calls.message(rpc.labels, 'received')
+        lacksRequest = false
         handler?.receive(wire.decode(input))
       }),
-    halfClosed: () => guarded(() => handler?.halfClosed()),
+    halfClosed: () => {
+      // An empty body is the empty message, as it is for unary calls.
+      if (lacksRequest) guarded(() => handler?.receive(rpc.request.decode(Buffer.alloc(0))))
+      guarded(() => handler?.halfClosed())
+    },
     cancelled: () => {
       if (!over) close(CANCELLED, errorFor(CANCELLED).grpcName)
     },
