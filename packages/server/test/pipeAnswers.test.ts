@@ -79,3 +79,28 @@ t.test('a large answer gets to its end while small ones keep the stream busy', a
     'small ones leave between its parts',
   )
 })
+
+t.test('the stream is read again after a large answer has been given up', async t => {
+  const untaken: (() => void)[] = []
+  let isReading = true
+  const answers = new Answers(
+    {
+      send: (_response, taken) => void untaken.push(taken!),
+      end: () => undefined,
+      flow: reading => void (isReading = reading),
+    },
+    () => undefined,
+  )
+  for (let number = 2; number < 10; number++) answers.add(number, new Uint8Array(LIMITS.pipedMessageBytes))
+  await nextTurn()
+  answers.add(1, new Uint8Array(LIMITS.pipedAnswersBytesUnread))
+  await nextTurn()
+  t.ok(isReading, 'the cancellation can still arrive')
+  answers.drop(1)
+  while (untaken.length > 0) {
+    untaken.shift()!()
+    await nextTurn()
+  }
+  t.equal(answers.waiting, 0)
+  t.ok(isReading)
+})

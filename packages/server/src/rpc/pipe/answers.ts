@@ -99,6 +99,8 @@ export class Answers {
     await this.#addParts(number, [response])
     this.#held -= response.length
     this.#endLarge({ number })
+    // An answer that was dropped adds nothing more, so nothing else may come to resume reading.
+    this.#read(this.#held < LIMITS.pipedAnswersBytesUnread)
   }
 
   #endLarge(last: Answer): void {
