@@ -111,6 +111,19 @@ t.test('what was given up, and what is late, is given up in the node', t =>
   }),
 )
 
+t.test('the last call of a half-closed stream is told that it is late', t =>
+  withServer(t, async (caller, { node }) => {
+    const pipe = await opened(caller)
+    let go = (): void => {}
+    node.held = new Promise(resolve => (go = resolve))
+    pipe.send({ calls: [{ number: 1, method: PUT, request: put('v'), timeout_ms: 200 }] })
+    pipe.call.end()
+    await until(() => pipe.ended() !== null, 'the end')
+    go()
+    t.match(answersOf(pipe), [{ number: 1, code: 4, outcome: 'unknown' }])
+  }),
+)
+
 t.test('a lost stream gives up its calls', t =>
   withServer(t, async (caller, { node }) => {
     const pipe = await opened(caller)

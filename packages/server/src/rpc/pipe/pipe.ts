@@ -87,8 +87,9 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     const now = performance.now()
     for (const [number, { deadline }] of this.#waiting.entries()) {
       if (deadline > now) continue
-      this.#cancel(number)
+      // The answer first: cancelling the last call ends a half-closed stream that has nothing to send.
       this.#refuse(number, OVERDUE)
+      this.#cancel(number)
     }
     if (this.#waiting.size > 0) this.#round = setTimeout(() => this.#expire(), ROUND_MS)
   }
