@@ -106,8 +106,10 @@ function readEnum(plan: EnumPlan, value: unknown, path: string): number {
   return typeof value === 'number' ? readSmall(value, path, true) : fail(expected('a name or a number', path))
 }
 
-function readBytes(value: unknown, path: string): Uint8Array {
-  if (typeof value !== 'string') throw expected('a base64 string', path)
+function readBytes(given: unknown, path: string): Uint8Array {
+  if (typeof given !== 'string') throw expected('a base64 string', path)
+  // Many encoders wrap lines or end with a line break, and etcd skips them.
+  const value = given.replace(/[\r\n]/g, '')
   const digits = /^[A-Za-z0-9+/_-]*/.exec(value)![0].length
   const padding = value.length - digits
   const padded = padding === 0 || (digits + padding) % 4 === 0

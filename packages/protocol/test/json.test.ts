@@ -104,10 +104,19 @@ t.test('base64 of both alphabets, padded or not', async t => {
     'Zm9v=',
     'Zm9v==',
     'Z g=',
-    'Zg==\\n',
+    'Zg==\\t',
     'Zm9v!',
   ])
     t.match(refused(PUT, `{"key":"${bad}"}`), /PutRequest.key: not base64/, bad)
+})
+
+t.test('base64 may have line breaks, as many encoders write it', async t => {
+  const value = (text: string): string =>
+    Buffer.from(read(PUT, JSON.stringify({ value: text })).value as Buffer).toString()
+  t.equal(value('Zm9v\n'), 'foo')
+  t.equal(value('Zg==\n'), 'f')
+  t.equal(value('Zm9v\r\nYmE=\r\n'), 'fooba')
+  t.match(refused(PUT, JSON.stringify({ value: 'Zg==\nZg==' })), /not base64/)
 })
 
 t.test('what is refused, and in which words', async t => {
