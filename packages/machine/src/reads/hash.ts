@@ -13,7 +13,7 @@ import { decodeCurrent, decodePast } from '../rows/record.js'
 import { unescapeKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import type { Reader } from './reader.js'
-import { openCursor, pagesOfBoth } from './visible.js'
+import { holdPastBack, openCursor, pagesOfBoth } from './visible.js'
 
 export interface KvHash {
   /** CRC-32 over all versions, by key and newest first. */
@@ -37,6 +37,8 @@ export function* hashKv(reader: Reader, revision: Revision, before = 0): Step<Re
   let hash = before
   while (!cursor.done) {
     const { current, past } = yield* pagesOfBoth(reader.view, cursor)
+    // A shard on another member is read without a fixed view.
+    holdPastBack(cursor)
     let p = 0
     for (const row of current) {
       const key = keyOf(row.key)

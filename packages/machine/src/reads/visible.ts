@@ -158,10 +158,27 @@ function passCurrent(cursor: KeyCursor, next: Uint8Array | null): void {
   cursor.current = continueAt(cursor.current!, next)
   cursor.done = next === null
   if (next === null || cursor.reverse) return
+  cursor.past = { ...cursor.past!, gte: pastBehind(next) }
+}
+
+/** Where the past table goes on after the keys that a scan of the current table has passed. */
+function pastBehind(next: Uint8Array): Uint8Array {
   const gte = Buffer.concat([next.subarray(0, next.length - 1), AFTER_ALL_VERSIONS])
   gte[0] = TABLES.past
-  cursor.past = { ...cursor.past!, gte }
+  return gte
 }
+
+/**
+ * For a walk whose pages show different moments. `pagesOfBoth` skips the stretches of the past table that are empty, but a
+ * write may yet move a version there that the scan of the current table has not reached.
+ */
+export function holdPastBack(cursor: KeyCursor): void {
+  if (cursor.current === null) return
+  const gte = pastBehind(cursor.current.gte)
+  if (cursor.past === null || compareBytes(gte, cursor.past.gte) < 0)
+    cursor.past = { ...firstScan(TABLES.past, cursor.range, false), gte }
+}
+
 /** Greater than any descending revision. A continued scan starts at a row's key and one zero byte. */
 const AFTER_ALL_VERSIONS = Buffer.alloc(9, 0xff)
 
