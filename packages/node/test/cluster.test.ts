@@ -113,6 +113,24 @@ t.test('watchers see every revision once, from the past and from now on', async 
   t.equal(node.watched.at(-1)?.header.revision, 4)
 })
 
+t.test('a progress request never takes a watch back before its start', async t => {
+  const cluster = new MiniCluster()
+  const node = leader(cluster)
+  const progress = (): number[] => {
+    node.watch(1, { kind: 'progress' })
+    cluster.run(100)
+    return node.watched.flatMap(({ kind, header }) => (kind === 'progress' ? [header.revision] : []))
+  }
+  const flags = { noPut: false, noDelete: false, prevKv: false, fragment: false, progressNotify: false }
+  // A client that has seen revision 3 elsewhere resumes here.
+  cluster.ask(node, put('a', '1'))
+  node.watch(1, { kind: 'create', create: { ...flags, watchId: 0, range: ALL, startRevision: 4 } })
+  cluster.until(() => node.watched.length > 0)
+  t.same(progress(), [])
+  cluster.ask(node, put('a', '2'))
+  t.same(progress(), [3])
+})
+
 t.test('a lease ends after its time, with everything attached, and not while it is kept alive', async t => {
   const cluster = new MiniCluster()
   const node = leader(cluster)

@@ -62,9 +62,13 @@ async function take(run: Run, side: Side, step: WatchStep): Promise<unknown> {
     case 'cancel':
       return cancel(side, step.stream, step.watchId, stream)
     case 'progress':
-      return askProgress(side, stream)
+      return hasFutureWatch(run, side, step.stream) ? 'not asked' : askProgress(side, stream)
   }
 }
+
+/** Then only etcd before 3.4.31 responds to a progress request. */
+const hasFutureWatch = (run: Run, { watches }: Side, stream: number): boolean =>
+  watches.watches.some(watch => watch.stream === stream && !watch.ended && watch.first > run.marks.now + 1)
 
 const clientOf = ({ stream }: WatchStep): number => Math.max(0, stream) % CLIENTS
 

@@ -114,6 +114,8 @@ export interface Watcher {
   readonly revisionBytesMax: number
   readonly fragment: boolean
   readonly progressNotify: boolean
+  /** The revision that the client asked to start from; 0: none. */
+  readonly start: Revision
   /** Nothing below this revision is sent (any more); of a synced watcher it may lie behind. */
   next: Revision
   /** A page of history is being read for it. */

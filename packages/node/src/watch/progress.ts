@@ -32,6 +32,8 @@ export function answerProgress(turn: Turn, stream: Stream): void {
   const revision = isMerged ? mergedProgress(turn, stream, watchers) : denseProgress(turn, watchers)
   if (revision === null) return
   stream.progressAsked = false
+  // Clients resume from the last progress, so an earlier one would make them repeat events. etcd does not respond either.
+  if (watchers.some(({ start }) => start > revision + 1)) return
   for (const watcher of watchers) watcher.header = Math.max(watcher.header, revision)
   const group = watchers[0]?.shard.groups[0] ?? turn.state.shards.shards[0]!.group
   respond(turn, stream, { kind: 'progress', header: headerAt(turn, group, revision), watchId: -1 })

@@ -149,6 +149,7 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
     revisionBytesMax: create.revisionBytesMax ?? Infinity,
     fragment: create.fragment,
     progressNotify: create.progressNotify,
+    start: create.startRevision,
     next: create.startRevision === 0 ? now + 1 : create.startRevision,
     header: 0,
     reading: false,

@@ -173,7 +173,7 @@ function caughtUp(cluster: Cluster, watchers: Watchers): boolean {
     for (const watching of watchers.all) watching.askProgress()
   }
   return watchers.all.every(
-    watching => watching.created && watching.progress >= cluster.truthOf(watching.group).revision,
+    watching => watching.created && watching.hasReached(cluster.truthOf(watching.group).revision),
   )
 }
 

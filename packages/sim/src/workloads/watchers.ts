@@ -78,6 +78,11 @@ export class Watching {
     return this.#stream !== null
   }
 
+  /** A watch that starts in the future gets no progress, and has nothing to catch up on. */
+  hasReached(revision: number): boolean {
+    return this.progress >= revision || this.#validator.resumeFrom > revision + 1
+  }
+
   askProgress(): void {
     if (this.#node !== null && this.#stream !== null) this.#node.sendWatch(this.#stream, { kind: 'progress' })
   }
