@@ -206,6 +206,11 @@ t.test('move-leader finds the leader though another member is down', async t => 
   t.match(await play('move-leader b', { answers: nobody }), { status: 1, err: /no leader among/ })
 })
 
+t.test('a table may have more rows than a call can have arguments', async t => {
+  const rows = Array.from({ length: 200_000 }, (_, at) => [String(at)])
+  t.equal(tableText(['N'], rows).split('\n').length, rows.length + 4)
+})
+
 t.test('tables and durations are those of etcdctl', async t => {
   t.equal(tableText(['A', 'TITLE'], []), ['+---+-------+', '| A | TITLE |', '+---+-------+'].join('\n'))
   t.equal(

@@ -1,6 +1,8 @@
 /** Rows in a frame of ASCII, as etcd's command draws it: titles in the middle, cells to the right. */
 export function tableText(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const widths = head.map((_, at) => Math.max(...[head, ...rows].map(row => row[at]?.length ?? 0)))
+  const widths = head.map((title, at) =>
+    rows.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), title.length),
+  )
   const rule = `+${widths.map(width => '-'.repeat(width + 2)).join('+')}+`
   const line = (cells: readonly string[], pad: (cell: string, width: number) => string): string =>
     `|${cells.map((cell, at) => ` ${pad(cell, widths[at] ?? 0)} `).join('|')}|`
