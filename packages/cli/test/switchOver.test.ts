@@ -16,8 +16,15 @@ interface Outcome {
 
 type Request = Partial<pb.RangeRequest & pb.AlarmRequest & pb.LeaseGrantRequest>
 
-/** Switches over between two equal etcds with this many pages of keys, and presses Ctrl-C during the call `name`. */
-async function interruptedAt(name: string, pages: number): Promise<Outcome> {
+/**
+ * Switches over between two equal etcds with this many pages of keys, and presses Ctrl-C during the call `name`.
+ * `sourceUsers` gives the users of the source each time they are listed.
+ */
+async function interruptedAt(
+  name: string,
+  pages: number,
+  sourceUsers = (): string[] => [],
+): Promise<Outcome> {
   const { io, err } = record({
     answers: {
       'kvorum.v1.Shard/List': new KvorumError('ERR_KV_UNIMPLEMENTED', 'unknown service'),
@@ -37,6 +44,7 @@ async function interruptedAt(name: string, pages: number): Promise<Outcome> {
       if (is('Alarm') && request.action === pb.AlarmRequestAlarmAction.ACTIVATE) alarmsRaised++
       if (is('LeaseGrant')) leases.add(request.ID)
       if (is('LeaseLeases')) return { leases: [...leases].map(ID => ({ ID })) }
+      if (is('UserList') && isSource) return { users: sourceUsers() }
       const answer = await connection.call(called, request)
       if (!is('Range')) return answer
       if (request.count_only !== true) pagesRead = Math.max(pagesRead, ++page)
@@ -57,4 +65,10 @@ t.test('an interrupt does not wait for the end of the comparison', async t => {
   const outcome = await interruptedAt('Range', 100)
   t.match(outcome, { status: 1, said: /stopped by SIGINT/, alarmsRaised: 0 })
   t.ok(outcome.pagesRead < 100, `${outcome.pagesRead} pages were read`)
+})
+
+t.test('a user who is added while the destination catches up stops the switch-over', async t => {
+  let lists = 0
+  const outcome = await interruptedAt('no call', 1, () => (lists++ === 0 ? [] : ['late']))
+  t.match(outcome, { status: 1, said: /user late exists only in the source/, alarmsRaised: 0 })
 })

@@ -23,8 +23,11 @@ export interface SwitchLimits {
 export async function switchOver(move: Move, sides: Pair<Side>, limits: SwitchLimits): Promise<void> {
   const { io } = move
   const run = async (pair: Pair, copier: Copier): Promise<void> => {
-    await checkReady(pair)
-    await catchUp(move, pair, copier, limits.catchUpMs)
+    // Twice, because the first catch-up may take minutes, in which users and alarms can change.
+    for (let round = 0; round < 2; round++) {
+      await checkReady(pair)
+      await catchUp(move, pair, copier, limits.catchUpMs)
+    }
     move.stop.throwIfAborted()
     const fencedAt = io.now()
     await copyTheRest(move, pair, copier, limits.pauseMs).catch((error: unknown) =>
