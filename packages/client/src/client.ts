@@ -24,7 +24,7 @@ import type { OwnServer } from './ownCalls.js'
 import { settingsOf, type AnyConnectOptions, type CallOptions } from './options.js'
 import { once } from './onceOnly/onceChannel.js'
 import { Guide } from './servers/guide.js'
-import { openEndpoints, openerOf } from './servers/open.js'
+import { openEndpoints, openerOf, refuserOf } from './servers/open.js'
 import { snapshotPieces, type SnapshotPiece } from './snapshot.js'
 import { Transport } from './transport.js'
 import { Users } from './users.js'
@@ -44,9 +44,14 @@ export class KvorumClient extends Keyspace {
 
   /**
    * Creates a client without waiting for a connection; most programs use `connect` instead. `servers` maps addresses to
-   * in-process servers that replace the endpoints. It is meant for `kvorum/embed` and `kvorum/testing`.
+   * in-process servers that replace the endpoints. With `isOffline`, no other server is ever dialled. Both are meant for
+   * `kvorum/embed` and `kvorum/testing`.
    */
-  constructor(options: AnyConnectOptions, servers: ReadonlyMap<string, OwnServer> | null = null) {
+  constructor(
+    options: AnyConnectOptions,
+    servers: ReadonlyMap<string, OwnServer> | null = null,
+    isOffline = false,
+  ) {
     const settings = settingsOf(options)
     const endpoints = openEndpoints(options, settings, servers)
     const transport = new Transport(settings, endpoints, options.auth)
@@ -58,7 +63,7 @@ export class KvorumClient extends Keyspace {
     this.#channel = channel
     this.#transport = transport
     this.#endpoints = endpoints
-    this.#endpointOf = openerOf(options, settings)
+    this.#endpointOf = isOffline ? refuserOf(endpoints) : openerOf(options, settings)
     this.#keepAlive = keepAlive
   }
 

@@ -142,6 +142,8 @@ export interface Address {
  * it: behind unix:// or unixs:// (with TLS) all is the path.
  */
 export function parseEndpoint(text: string): Address {
+  // A missing one would otherwise be the host "undefined".
+  if (typeof text !== 'string') throw invalid(`an endpoint must be a string, not ${typeof text}`)
   const [, socket, path] = /^(unixs?):\/\/(.+)$/.exec(text) ?? []
   if (path !== undefined) return { target: `unix:${path}`, scheme: socket as 'unix' | 'unixs' }
   const [, scheme, host, port] =

@@ -441,6 +441,7 @@ t.test('connecting', async t => {
   const reason = new Error('stop')
   t.equal(await connect({ ...options, signal: AbortSignal.abort(reason) }).catch((e: unknown) => e), reason)
   t.same(parseEndpoint('https://[::1]:1/'), { target: '[::1]:1', scheme: 'https' })
+  t.throws(() => parseEndpoint(undefined as never), { message: /must be a string, not undefined/ })
   t.same(parseEndpoint('db.example'), { target: 'db.example:2379', scheme: null })
   t.same(parseEndpoint('unix:///run/kvorum.sock'), { target: 'unix:/run/kvorum.sock', scheme: 'unix' })
   t.same(parseEndpoint('unixs://localhost:2379'), { target: 'unix:localhost:2379', scheme: 'unixs' })

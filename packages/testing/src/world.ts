@@ -67,6 +67,7 @@ export class World {
     const client = new KvorumClient(
       { ...options, endpoints: 'simulated', clock: this.#clock },
       new Map(servers),
+      true,
     )
     this.#clients.push(client)
     return client

@@ -263,3 +263,11 @@ t.test('fake timers are reported instead of making the simulation hang', async t
   Object.assign(globalThis, { setImmediate: real })
   await t.rejects(run, /fake timers/)
 })
+
+t.test('a simulated client never dials a real server', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db }) => {
+    await db.put('k', 'v')
+    t.type((await db.hashKv('node-1')).hash, 'number')
+    await t.rejects(db.hashKv('127.0.0.1:1'), { message: /is not one of the servers: node-1:2379/ })
+  })
+})

@@ -18,6 +18,13 @@ export function openerOf(options: AnyConnectOptions, settings: Settings): (text:
   }
 }
 
+/** In place of `openerOf`, for a client that must not use the network. */
+export function refuserOf({ all }: Endpoints): (text: string) => never {
+  return text => {
+    throw invalid(`'${text}' is not one of the servers: ${all.map(({ address }) => address).join(', ')}`)
+  }
+}
+
 /** The servers that the options name. `own`: those in this process, which take their place. */
 export function openEndpoints(
   options: AnyConnectOptions,
