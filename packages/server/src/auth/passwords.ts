@@ -15,6 +15,9 @@ const MEMORY_MAX = 128 * 1024 * 1024
 /** Matches no password. Unlike an empty hash, which marks a user that never has one, it can be changed later. */
 export const UNUSABLE_HASH: Uint8Array = Uint8Array.of(0)
 
+/** A hash from etcd, which stores an empty one when a password is changed to nothing. */
+export const hashFromEtcd = (hash: Uint8Array): Uint8Array => (hash.length === 0 ? UNUSABLE_HASH : hash)
+
 /**
  * Hashes passwords, few at a time, in the thread pool that syncs and reads of the store share. What waits is
  * bounded: more is refused at once.

@@ -9,6 +9,7 @@ import {
 } from '@kvorum/model'
 import { codec, type pb } from '@kvorum/protocol'
 import { BboltError } from '@kvorum/storage'
+import { hashFromEtcd } from '../auth/passwords.js'
 import { encodeCount } from './etcdBuckets.js'
 import { bucketOf, type Buckets } from './sourceFile.js'
 
@@ -83,7 +84,7 @@ function nameOf(bytes: Uint8Array): string {
 
 const userOf = (user: pb.User, credentialRevision: number): AuthUser => ({
   name: nameOf(user.name),
-  password: user.options?.no_password === true ? EMPTY : Buffer.from(user.password),
+  password: user.options?.no_password === true ? EMPTY : hashFromEtcd(Buffer.from(user.password)),
   roles: [...new Set(user.roles)].sort((a, b) => (a < b ? -1 : 1)),
   credentialRevision,
 })

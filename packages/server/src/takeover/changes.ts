@@ -13,6 +13,7 @@ import {
 import type { AuthCommand, Requirement } from '@kvorum/placement'
 import { requirementOf } from '@kvorum/placement'
 import { codec, pb, toAlarmKind, toDeleteOp, toPutOp, toTxnOp } from '@kvorum/protocol'
+import { hashFromEtcd } from '../auth/passwords.js'
 import { grantOf } from '../rpc/auth.js'
 import { SnapshotError } from '../snapshot/sourceFile.js'
 
@@ -170,7 +171,7 @@ function passwordChange(
 ): Change {
   return password !== '' && hashedPassword === ''
     ? { kind: 'password', change, name, text: password }
-    : auth({ kind: change, name, password: Buffer.from(hashedPassword, 'base64') })
+    : auth({ kind: change, name, password: hashFromEtcd(Buffer.from(hashedPassword, 'base64')) })
 }
 
 function roleChange(request: pb.InternalRaftRequest): Change | null {
