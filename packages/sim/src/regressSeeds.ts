@@ -503,4 +503,11 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'the simulator damaged the rows of the only voter of a shard, which no learner can repair',
   },
+  {
+    seed: 712321,
+    profile: 'slowStores',
+    draw: 13,
+    found:
+      'a restarted node repeated the split of an absorbed shard, and the check expected its deleted state',
+  },
 ]

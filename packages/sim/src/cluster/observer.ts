@@ -197,7 +197,7 @@ export class Observer {
       if (!started || view.dissolved?.has(group) !== true || (stored.get(group)?.applied ?? 0) > 0) continue
       // Without a state of an absorbed shard, the store needs nothing of its log.
       const { isAbsorbed, applied } = this.truths.get(group)
-      if (isAbsorbed) this.invariants.observe({ kind: 'storeDurable', at, applied })
+      if (isAbsorbed) this.invariants.observe({ kind: 'storeDurable', at, applied, dropped: true })
     }
   }
 

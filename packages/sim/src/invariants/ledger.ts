@@ -17,6 +17,8 @@ export interface ReplicaRecord {
   readonly lost: LogShadow | null
   hardState: HardState
   storeDurable: Index
+  /** The shard was absorbed and its rows are gone: `storeDurable` only says how much of the log may go. */
+  storeDropped: boolean
   /** The highest durable index there ever was. */
   durableLastMax: Index
   /** Configurations at the base and in the log, ascending; the last is in force. */
@@ -93,6 +95,7 @@ export class Ledger {
       lost: wiped ? (before.lost ?? before.durable) : null,
       hardState: { term, vote, commit },
       storeDurable: storeAhead ?? positions.applied,
+      storeDropped: false,
       durableLastMax: Math.max(damaged ? 0 : (before?.durableLastMax ?? 0), base.index + entries.length),
       configs,
     })
@@ -139,6 +142,7 @@ export class Ledger {
         return
       case 'storeDurable':
         replica.storeDurable = Math.max(replica.storeDurable, observation.applied)
+        replica.storeDropped ||= observation.dropped === true
         return
       case 'applied':
         this.#applied(observation)

@@ -109,7 +109,7 @@ export type ReplicaObservation = { readonly at: At } & (
       readonly reset: { readonly base: LogBase; readonly keep: boolean } | null
     }
   /** The state store's contents up to this index survive a crash from now on. */
-  | { readonly kind: 'storeDurable'; readonly applied: Index }
+  | { readonly kind: 'storeDurable'; readonly applied: Index; readonly dropped?: true }
   /** The message leaves the node. */
   | { readonly kind: 'sent'; readonly message: Message }
   | { readonly kind: 'applied'; readonly entry: EntryMark; readonly digest: string }

@@ -47,7 +47,8 @@ export class ReplicaPositions implements Invariant {
 /** What a restart must find at least. Of the purged beginning of the log more may be left than was thought. */
 function durablePositions(replica: ReplicaRecord): Positions {
   const { term, vote, commit } = replica.hardState
-  const applied = replica.storeDurable
+  // An old snapshot of its neighbour can make a node repeat the split, and begin the absorbed shard again.
+  const applied = replica.storeDropped ? 0 : replica.storeDurable
   return { ...replica.positions, term, vote, commit, applied, snapshot: applied, purged: 0 }
 }
 
