@@ -7,6 +7,7 @@ import { emptyFolder, ROOT } from './installed.js'
 t.setTimeout(300_000)
 
 const UNIT = join(ROOT, 'packages/release/debian/kvorum.service')
+const POSTINST = join(ROOT, 'packages/release/debian/postinst')
 const SYSTEMD = '/usr/lib/systemd/systemd'
 /** What every service wants to be there, and what a manager of this one alone has no use for. */
 const TARGETS = ['sysinit', 'basic', 'shutdown', 'network-online', 'multi-user']
@@ -53,6 +54,7 @@ function startSystemd(t: Test): (script: string) => string {
     .replace('/usr/bin/kvorum', '/run/test/kvorum')
     .replace('WatchdogSec=30', 'WatchdogSec=3')
   writeFileSync(join(units, 'kvorum.service'), unit)
+  writeFileSync(join(folder, 'postinst'), readFileSync(POSTINST, 'utf8').replace('timeout 90', 'timeout 3'))
   for (const [file, line] of [
     ['passwd', 'kvorum:x:64123:64123::/:/bin/false\n'],
     ['group', 'kvorum:x:64123:\n'],
@@ -132,3 +134,17 @@ t.test(
     t.match([shown('Result'), shown('ExecMainStatus')], ['success', '0'])
   },
 )
+
+t.test('a package upgrade finishes although the cluster has no majority', { skip }, async t => {
+  const run = startSystemd(t)
+  const shown = (property: string): string =>
+    run(`systemctl show --property=${property} --value kvorum`).trim()
+  await waitFor(() => run('systemctl is-active basic.target').trim() === 'active')
+  const members = 'default=http://localhost:2380,b=http://localhost:2381,c=http://localhost:2382'
+  run(`systemctl set-environment KVORUM_INITIAL_CLUSTER=${members}; systemctl start --no-block kvorum`)
+  await waitFor(() => shown('MainPID') !== '0')
+  const before = shown('MainPID')
+  t.match(run('sh /run/test/postinst configure 0.0.1 2>&1'), 'is not serving yet')
+  await waitFor(() => !['0', before].includes(shown('MainPID')))
+  t.equal(shown('ActiveState'), 'activating', 'the restarted member keeps waiting for the others')
+})
