@@ -37,6 +37,12 @@ spec:
             - --initial-cluster={{ include "kvorum.initialCluster" (list . 1) }}
             # Members of the cluster that the backup is from must not take this one for theirs.
             - --initial-cluster-token=$(POD_UID)
+            # Clients that keep running have seen later revisions, and must start their watches again.
+            - --bump-revision=1000000000
+            - --mark-compacted
+            {{- with .Values.flags.replicas }}
+            - --replicas={{ . }}
+            {{- end }}
           env:
             {{- include "kvorum.podNames" . | nindent 12 }}
             - name: POD_UID

@@ -63,6 +63,11 @@ t.test('the plain manifests are what the chart makes', { skip }, async t => {
     t.equal(readFileSync(join(ROOT, path), 'utf8'), withHead(await render(values)), path)
 })
 
+t.test('a restored cluster has the number of replicas that its servers are given', { skip }, async t => {
+  const manifests = await render(['restore.file=old.db', 'flags.replicas=3'])
+  t.match(manifests, /- --mark-compacted\s+- --replicas=3\n/)
+})
+
 t.test('wrong values are refused, and why', { skip }, async t => {
   for (const [value, sentence] of REFUSED) await t.rejects(render([value]), { message: sentence }, value)
 })

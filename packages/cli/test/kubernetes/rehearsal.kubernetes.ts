@@ -89,6 +89,8 @@ t.test('what the page on Kubernetes says, from the installation to a restored ba
   await startedMembers(stage, 3)
   await nothingIsMissing(t, stage, writer)
   t.notOk((await keysIn(stage)).has('load/after-the-backup'), 'as of the backup')
+  const status = await stage.run('kubectl exec kvorum-0 -- kvorum get any -w json')
+  t.ok(Number(/"revision":(\d+)/.exec(status)?.[1]) > 1e9, 'no revision of the old cluster is used again')
 })
 
 t.test('TLS, users, and a member more than the cluster begins with', { skip }, async t => {
