@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
@@ -159,4 +159,49 @@ t.test('damage that is found while the store is encrypted is reported as damage'
   const error = await encryption.over(level).catch((thrown: unknown) => thrown)
   await level.close()
   t.ok(error instanceof EngineError && isDamage(error), String(error))
+})
+
+/** Starts the member twice, with a write each time. Returns its data keys as the first start saved them. */
+async function olderKeysOf({ store, start }: Member): Promise<Buffer> {
+  await writeAndStop(await start())
+  const older = readFileSync(join(store, 'encryption-keys.json'))
+  const node = await start()
+  await putKey(node, 'second', Buffer.from('Charles Babbage'))
+  const held = await node.holdState()
+  held?.close()
+  await node.stop()
+  return older
+}
+
+t.test('the newer of the two files of data keys is used', async t => {
+  const member = await memberOf(t)
+  writeFileSync(join(member.store, 'encryption-keys.json'), await olderKeysOf(member))
+  t.equal(await countAndStop(await member.start()), 2)
+})
+
+t.test('one readable file of data keys is enough', async t => {
+  const { store, keyFile, start } = await memberOf(t)
+  await writeAndStop(await start())
+  // No user can read a link to itself, not even root.
+  const breakFile = (name: string): void => {
+    rmSync(join(store, name))
+    symlinkSync(name, join(store, name))
+  }
+  breakFile('encryption-keys.json')
+  t.equal(await countAndStop(await start()), 1)
+  for (const name of ['encryption-keys.json', 'encryption-keys-copy.json']) breakFile(name)
+  await t.rejects(DataKeys.open(store, keyFile, SILENT), { name: 'StartError', message: /ELOOP/ })
+})
+
+t.test('a start with outdated data keys changes neither them nor the state store', async t => {
+  const member = await memberOf(t)
+  const older = await olderKeysOf(member)
+  const files = ['encryption-keys.json', 'encryption-keys-copy.json'].map(name => join(member.store, name))
+  const newer = readFileSync(files[0]!)
+  for (const file of files) writeFileSync(file, older)
+  await t.rejects(member.start(), { name: 'StartError', message: /other keys/ })
+  t.ok(readFileSync(files[0]!).equals(older))
+  t.notOk(existsSync(join(member.store, 'state-damaged')))
+  writeFileSync(files[1]!, newer)
+  t.equal(await countAndStop(await member.start()), 2)
 })

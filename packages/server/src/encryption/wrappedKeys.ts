@@ -20,17 +20,25 @@ const NAMES = [KEYS_FILE, 'encryption-keys-copy.json'] as const
 const FORMAT = 1
 
 /**
- * From the first file whose keys all open. None: nothing was encrypted here. Null: `masters` do not open them. Throws where there
+ * From the newest file whose keys all open. None: nothing was encrypted here. Null: `masters` do not open them. Throws where there
  * are files and none can be read.
  */
 export async function readDataKeys(
   store: string,
   masters: readonly Uint8Array[],
 ): Promise<readonly DataKey[] | null> {
-  const found = await Promise.all(NAMES.map(name => textOf(join(store, name))))
-  if (found.every(text => text === null)) return []
-  const copies = found.map(text => (text === null ? null : parse(text))).filter(copy => copy !== null)
-  if (copies.length === 0) throw new Error(`${join(store, NAMES[0])} and its copy are damaged`)
+  const reads = await Promise.allSettled(NAMES.map(name => textOf(join(store, name))))
+  const texts = reads.flatMap(read =>
+    read.status === 'fulfilled' && read.value !== null ? [read.value] : [],
+  )
+  const copies = texts.map(parse).filter(copy => copy !== null)
+  if (copies.length === 0) {
+    for (const read of reads) if (read.status === 'rejected') throw read.reason
+    if (texts.length === 0) return []
+    throw new Error(`${join(store, NAMES[0])} and its copy are damaged`)
+  }
+  // Keys are only ever added, so the longer file is the newer one.
+  copies.sort((a, b) => b.length - a.length)
   for (const copy of copies) {
     const keys = copy.map(each => unwrap(each, masters))
     if (keys.every(key => key !== null)) return keys

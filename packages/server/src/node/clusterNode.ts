@@ -32,6 +32,7 @@ import {
   openLog,
   type LogStore,
   type OpenedLog,
+  type Recovered,
   syncDirectory,
   markDamaged,
 } from '@kvorum/storage'
@@ -54,7 +55,7 @@ import { findPlace, type Place } from './place.js'
 import { roomNeedsOf, roomOf, type FileSystem } from './roomNeeds.js'
 import { scrub } from './scrubbing.js'
 import { appendWithReserve, writeWithReserve } from './startRoom.js'
-import { openState, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
+import { openState, refuseIfInUse, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
 import { storePort } from './storePort.js'
 import { Questions } from './questions.js'
 import { StoreReserve } from './storeReserve.js'
@@ -106,6 +107,7 @@ async function createWith(
   const glance = await glanceAtLog(glancedDisk, known)
   await glancedDisk.close()
   if (glance.later !== null) throw new StartError(`${glance.later}${lowered(setup.config.level)}`)
+  await refuseOtherKeys(glance.recovered, places)
   const { writeBufferBytes } = roomNeedsOf((await roomOf(dataDir)).bytes)
   const options = { writeBufferBytes }
   const prepare: Preparations = {
@@ -159,6 +161,14 @@ async function createWith(
   }
   const reserve = new StoreReserve(directory, writeBufferBytes)
   return startRuntime(setup, place, initial, log.store, { engine, places, reserve, keys, metaChecksum })
+}
+
+/** With data keys missing, the state store would look damaged and be set aside, and the keys would be saved as they are. */
+async function refuseOtherKeys(log: Recovered | null, { state }: StatePlaces): Promise<void> {
+  if (log?.kind !== 'refused' || !log.findings.some(({ found }) => found === 'otherKeys')) return
+  // A running member may have added a key since they were read.
+  await refuseIfInUse(state)
+  throw new StartError(log.reason)
 }
 
 /** Their names have to be as durable as what is written into them. */
