@@ -1,13 +1,22 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
 import { createClusterNode, nodeSetup, SILENT } from '@kvorum/server'
-import { EngineError, LevelEngine } from '@kvorum/storage'
+import { EngineError, LevelEngine, markDamaged } from '@kvorum/storage'
 import { DataKeys } from '#src/encryption/dataKeys.js'
 import { passingCipher } from '#src/encryption/passingCipher.js'
-import { StoreEncryption } from '#src/encryption/storeEncryption.js'
+import { finishEncrypting, StoreEncryption } from '#src/encryption/storeEncryption.js'
 import { isDamage, statePlaces } from '#src/node/stateStore.js'
 import { freePort } from './freePort.js'
 import { configOf, until } from './harness.js'
@@ -204,4 +213,43 @@ t.test('a start with outdated data keys changes neither them nor the state store
   t.notOk(existsSync(join(member.store, 'state-damaged')))
   writeFileSync(files[1]!, newer)
   t.equal(await countAndStop(await member.start()), 2)
+})
+
+/** What a start leaves if it is cut off while it copies the rows. */
+async function leaveUnfinishedCopy(store: string): Promise<string> {
+  const copy = join(store, 'state-encrypting')
+  const engine = await LevelEngine.open(copy)
+  await engine.batch([{ key: Buffer.from('some'), value: Buffer.from('rows') }], { sync: true })
+  await engine.close()
+  return copy
+}
+
+t.test('an unfinished encrypted copy never takes the place of the state store', async t => {
+  const places = statePlaces(t.testdir())
+  await leaveUnfinishedCopy(t.testdirName)
+  await finishEncrypting(places)
+  t.notOk(existsSync(places.state))
+})
+
+t.test('an unfinished encrypted copy is removed by the next start', async t => {
+  const { store, start } = await memberOf(t)
+  await writeAndStop(await start({ plain: true }))
+  const copy = await leaveUnfinishedCopy(store)
+  t.equal(await countAndStop(await start({ plain: true })), 1)
+  t.notOk(existsSync(copy), 'without encryption')
+  await leaveUnfinishedCopy(store)
+  markDamaged(join(store, 'state'))
+  t.equal(await countAndStop(await start()), 1)
+  t.notOk(existsSync(copy), 'when the store is rebuilt')
+})
+
+t.test('a finished encrypted copy is used even if another start has made an empty state folder', async t => {
+  const { store, start } = await memberOf(t)
+  await writeAndStop(await start())
+  const places = statePlaces(store)
+  renameSync(places.state, join(store, 'state-encrypting'))
+  for (const folder of [places.removed, places.state]) mkdirSync(folder)
+  await finishEncrypting(places)
+  t.ok(existsSync(join(places.state, 'CURRENT')))
+  t.equal(await countAndStop(await start()), 1)
 })

@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs'
-import { rename, rm } from 'node:fs/promises'
+import { existsSync, readdirSync } from 'node:fs'
+import { rename, rm, rmdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { EMPTY, type StoreScan } from '@kvorum/model'
 import {
@@ -117,13 +117,26 @@ export class StoreEncryption {
   }
 }
 
-/** A store that was encrypted when the process ended takes its place. Before anybody makes that place anew. */
+/** The old store is moved away only once the copy is complete. */
+const isCopyComplete = (places: EncryptedPlaces): boolean =>
+  existsSync(newPlace(places)) && existsSync(places.removed)
+
+/** A store that was encrypted when the process ended takes its place. Before anybody opens that place. */
 export async function finishEncrypting(places: EncryptedPlaces): Promise<void> {
-  const place = newPlace(places)
-  if (existsSync(places.state) || !existsSync(place)) return
-  await rename(place, places.state)
+  if (!isCopyComplete(places)) return
+  if (existsSync(places.state)) {
+    if (readdirSync(places.state).length > 0) return
+    // Made by a second start, or by an older release, that found no store.
+    await rmdir(places.state)
+  }
+  await rename(newPlace(places), places.state)
   await syncDirectory(dirname(places.state))
   await rm(places.removed, { recursive: true, force: true })
+}
+
+/** Removes what an interrupted start left of its copy. No other process may be using the state store. */
+export async function removeUnfinishedCopy(places: EncryptedPlaces): Promise<void> {
+  if (!isCopyComplete(places)) await rm(newPlace(places), { recursive: true, force: true })
 }
 
 const COPY_BYTES = 1024 * 1024

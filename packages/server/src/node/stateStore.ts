@@ -15,7 +15,7 @@ import {
   type LevelOptions,
   type StateEngine,
 } from '@kvorum/storage'
-import type { StoreEncryption } from '../encryption/storeEncryption.js'
+import { removeUnfinishedCopy, type StoreEncryption } from '../encryption/storeEncryption.js'
 import type { Logger } from '../logging.js'
 import { StartError } from '../wiring.js'
 import { verifyMetaRows } from './metaChecksum.js'
@@ -95,11 +95,12 @@ const VERIFY_MS = 2_000
 
 /** What a start reads before there is a node that could say what it found. */
 async function openReadable(
-  { state, reserves }: StatePlaces,
+  places: StatePlaces,
   options: Partial<LevelOptions>,
   encryption: StoreEncryption | null,
   lastStart: number,
 ): Promise<StateEngine> {
+  const { state, reserves } = places
   // It counts only once the lock has shown that the store is ours.
   const damage = await findDamagedTable(state, AbortSignal.timeout(VERIFY_MS))
   const level = await openWithReserve(reserves, () => LevelEngine.open(state, options))
@@ -113,6 +114,7 @@ async function openReadable(
   }
   try {
     if (damage !== null) throw damage
+    await removeUnfinishedCopy(places)
     const engine = await readAs(level, encryption)
     await engine.fetch({ gets: [META_ROW], scans: [first] })
     await verifyMetaRows(need => engine.fetch(need), lastStart)
@@ -153,8 +155,10 @@ export const refuseIfInUse = (state: string): Promise<void> =>
   })
 
 /** Where one is aside already, no replica has been whole since: it has more than what was begun after it, and stays. */
-async function setAside({ state, aside, removed, times }: StatePlaces, now: number): Promise<void> {
+async function setAside(places: StatePlaces, now: number): Promise<void> {
+  const { state, aside, removed, times } = places
   await refuseIfInUse(state)
+  await removeUnfinishedCopy(places)
   const recent = (await timesIn(times)).filter(at => Math.abs(now - at) < LIMITS.repairsWithinMs)
   if (recent.length >= LIMITS.repairsMax) {
     throw new StartError(
