@@ -87,6 +87,15 @@ t.test('a move that was cut off loses nothing when an older release is started a
   await t.rejects(startAndStop(...flagsOf(data)), { message: /^This member has two logs, / })
 })
 
+t.test('a second start does not undo a move that is under way', async t => {
+  const store = t.testdir({ 'log-before': {}, wal: {} })
+  symlinkSync(join(store, 'wal'), join(store, 'log-moved'), 'junction')
+  const engine = await LevelEngine.open(join(store, 'state'))
+  await t.rejects(placeLog(store, ''), { name: 'StartError', message: /^Another process uses / })
+  t.strictSame(foldersIn(store), ['log-before', 'log-moved', 'state', 'wal'])
+  await engine.close()
+})
+
 t.test('the old place of a log is kept until the new one has been seen', async t => {
   const store = join(t.testdir(), 'store-0')
   const log = join(store, 'log')

@@ -22,7 +22,7 @@ import { StartError } from '../wiring.js'
 import { claimLog } from './logOwner.js'
 import { markFinished, markUnfinished } from './logStrays.js'
 import { openWithReserve } from './startRoom.js'
-import { isDamage } from './stateStore.js'
+import { isDamage, refuseIfInUse, statePlaces } from './stateStore.js'
 
 /**
  * Where the log of a store is:
@@ -81,6 +81,9 @@ const linkOf = (log: string): string => `${log}-moved`
  * An older release knows nothing of moves: it makes an empty folder where it finds no log, and ends.
  */
 async function finishMove(log: string): Promise<void> {
+  if (linkedFolder(linkOf(log)) === null && !existsSync(oldOf(log))) return
+  // The move may still be under way.
+  await refuseIfInUse(statePlaces(dirname(log)).state)
   await rm(linkOf(log), { force: true })
   if (!existsSync(oldOf(log))) return
   if (linkedFolder(log) === null) {
