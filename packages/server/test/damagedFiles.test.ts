@@ -1,4 +1,6 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import files from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
@@ -156,4 +158,28 @@ t.test('a start that was refused can be tried again in the same process', async 
   rmSync(log, { recursive: true })
   renameSync(elsewhere, log)
   await t.resolves(start().then(node => node.stop()))
+})
+
+/** Until the test ends, `writeFile` finds the disk full whenever `isFull` says so. */
+function fillDisk(t: Test, isFull: () => boolean): void {
+  const { writeFile } = files
+  const full = Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
+  files.writeFile = (...args) => (isFull() ? Promise.reject(full) : writeFile(...args))
+  syncBuiltinESMExports()
+  t.teardown(() => {
+    files.writeFile = writeFile
+    syncBuiltinESMExports()
+  })
+}
+
+t.test('on a full disk, the reserve is used to set a damaged store aside', async t => {
+  const { store, start } = await memberOf(t)
+  let node = await start()
+  await putKey(node, 'key', Buffer.from('value'))
+  await node.stop()
+  markDamaged(join(store, 'state'))
+  fillDisk(t, () => existsSync(join(store, 'log', 'reserve')))
+  node = await start()
+  t.equal(await countKeys(node), 1)
+  await node.stop()
 })

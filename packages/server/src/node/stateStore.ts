@@ -19,7 +19,7 @@ import { removeUnfinishedCopy, type StoreEncryption } from '../encryption/storeE
 import type { Logger } from '../logging.js'
 import { StartError } from '../wiring.js'
 import { verifyMetaRows } from './metaChecksum.js'
-import { openWithReserve } from './startRoom.js'
+import { openWithReserve, writeWithReserve } from './startRoom.js'
 import { storeReserveOf } from './storeReserve.js'
 
 /**
@@ -77,7 +77,7 @@ export async function openState(
     { directory: places.aside, problem },
     'The state store is damaged. A new one is built from the log and the other members',
   )
-  const level = await LevelEngine.open(places.state, options)
+  const level = await openWithReserve(places.reserves, () => LevelEngine.open(places.state, options))
   return readAs(level, encryption).catch(async (error: unknown) => {
     await level.close()
     throw error
@@ -166,10 +166,11 @@ async function setAside(places: StatePlaces, now: number): Promise<void> {
         `Check the disk. Then remove ${times} and start this member again.`,
     )
   }
-  await writeFile(times, [...recent, now].map(at => `${at}\n`).join(''), { flush: true })
+  const lines = [...recent, now].map(at => `${at}\n`).join('')
+  await writeWithReserve(places.reserves, () => writeFile(times, lines, { flush: true }))
   await rm(removed, { recursive: true, force: true })
   await rename(state, existsSync(aside) ? removed : aside)
-  await mkdir(state, { mode: 0o700 })
+  await writeWithReserve(places.reserves, () => mkdir(state, { mode: 0o700 }))
   await syncDirectory(join(state, '..'))
   await rm(removed, { recursive: true, force: true })
 }
