@@ -1,4 +1,12 @@
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import files from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
@@ -183,3 +191,21 @@ t.test('on a full disk, the reserve is used to set a damaged store aside', async
   t.equal(await countKeys(node), 1)
   await node.stop()
 })
+
+t.test('a disk that is full even without the reserve is reported in one sentence', async t => {
+  const { store, start } = await memberOf(t)
+  await (await start()).stop()
+  markDamaged(join(store, 'state'))
+  fillDisk(t, () => true)
+  await t.rejects(start(), { name: 'StartError', message: /^The disk is full/ })
+})
+
+for (const name of ['state/CURRENT', 'log/0000000000000001.wal'])
+  t.test(`an unreadable ${name} is reported in one sentence`, async t => {
+    const { store, start } = await memberOf(t)
+    await (await start()).stop()
+    // No user can read a link to itself, not even root.
+    rmSync(join(store, name))
+    symlinkSync(join(store, name), join(store, name))
+    await t.rejects(start(), { name: 'StartError', message: /^The files in .* cannot be used .*ELOOP/ })
+  })

@@ -45,6 +45,7 @@ import { StartError, type NodeSetup } from '../wiring.js'
 import { addressOf, saidAddresses } from './address.js'
 import { ClientRoom } from './clientRoom.js'
 import { DiskRoom } from './diskRoom.js'
+import { fileProblemOf } from './fileProblems.js'
 import { moveLog, placeLog } from './logFolder.js'
 import { logPort } from './logPort.js'
 import { tendStrays } from './logStrays.js'
@@ -67,6 +68,15 @@ import { StoreReserve } from './storeReserve.js'
  *                    --> a boot record, durable --> runtime --> peer transport
  */
 export async function createClusterNode(setup: NodeSetup): Promise<KvNode> {
+  try {
+    return await createInDirectory(setup)
+  } catch (error) {
+    const problem = fileProblemOf(error, setup.config.dataDir)
+    throw problem === null ? error : new StartError(problem)
+  }
+}
+
+async function createInDirectory(setup: NodeSetup): Promise<KvNode> {
   const { dataDir } = setup.config
   if (await isRestoring(dataDir)) {
     throw new StartError(
