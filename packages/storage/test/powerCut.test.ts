@@ -229,3 +229,26 @@ t.test('a change of the manifest that is there in part was not made', async t =>
   }
   await engine.close()
 })
+
+/** Opens the store, writes one row and closes it. The next open moves that row into a table. */
+async function addRow(store: string, row: number): Promise<void> {
+  const engine = await LevelEngine.open(store, options)
+  await engine.batch([{ key: rowKey(row), value: Buffer.of(1) }], { sync: true })
+  await engine.close()
+}
+
+t.test('a partial copy with an older manifest does not open with rows missing in between', async t => {
+  const [store, older] = [join(directory, 'mixed'), join(directory, 'mixed-older')]
+  for (const row of [0, 1]) await addRow(store, row)
+  copyStore(store, older)
+  for (const row of [2, 3]) await addRow(store, row)
+  for (const name of readdirSync(older)) copyFileSync(join(older, name), join(store, name))
+  await t.rejects(LevelEngine.open(store, options), { code: 'corrupt' })
+})
+
+t.test('a partial copy that has only the newest log is not taken for a whole store', async t => {
+  const store = join(directory, 'only-log')
+  for (const row of [0, 1]) await addRow(store, row)
+  for (const name of readdirSync(store)) if (!isLog(name)) rmSync(join(store, name))
+  await t.rejects(LevelEngine.open(store, options), { code: 'corrupt' })
+})

@@ -1,4 +1,5 @@
 import { copyFile, readFile, rename, unlink } from 'node:fs/promises'
+import { EngineError } from '../engine.js'
 import { syncDirectory } from '../syncDirectory.js'
 import { MARK_KEY, decodeMark, type Mark } from './mark.js'
 import { cutFile, isMissing, logNumbers, logPath } from './files.js'
@@ -33,10 +34,25 @@ export async function cutBack(location: string): Promise<CutBatches | null> {
     if (oldest === null) return null
     const logs = await readLogs(location, oldest)
     const gap = findGap(logs)
-    if (gap === null) return null
+    const isStale = hasUnlistedOpening(logs)
+    if (gap === null && !isStale) return null
     // Where another process uses the store, a log may have gone since, which leaves what looks like a gap. The manifest says so.
-    if ((await oldestNeededLog(location)) === oldest) return cutAt(location, logs, gap)
+    if ((await oldestNeededLog(location)) !== oldest) continue
+    if (gap !== null && !isStale) return cutAt(location, logs, gap)
+    throw new EngineError('corrupt', `The state store ${location} is damaged: its manifest is out of date.`)
   }
+}
+
+/**
+ * Opening a store moves its logs into tables and lists them in a new manifest, which is durable before a second batch is written.
+ * If the manifest still needs a log from before that, it is an older one, and LevelDB would skip those tables.
+ */
+function hasUnlistedOpening(logs: readonly LogFile[]): boolean {
+  return logs.slice(1).some(({ batches: [opening, second] }, before) => {
+    if (opening?.mark?.opens !== true || second === undefined) return false
+    const last = logs[before]!.batches.at(-1)
+    return last === undefined || last.first + last.count !== opening.first
+  })
 }
 
 async function cutAt(location: string, logs: readonly LogFile[], gap: Gap): Promise<CutBatches> {

@@ -5,6 +5,8 @@ import { join } from 'node:path'
 /** What LevelDB calls its files. */
 const LOG = /^(\d+)\.log$/
 const TABLE = /^\d+\.ldb$/
+/** The log of a new store. Every other log continues from earlier data. */
+const FIRST_LOG = '000003.log'
 
 /** Numbers of the logs that are there, oldest first. */
 export async function logNumbers(location: string): Promise<number[]> {
@@ -17,7 +19,9 @@ export async function logNumbers(location: string): Promise<number[]> {
 
 /** CURRENT names the manifest. Without it LevelDB starts a new store, deletes the tables, and replays its logs. */
 export const hasLostCurrent = async (location: string): Promise<boolean> =>
-  !existsSync(join(location, 'CURRENT')) && (await readdir(location)).some(name => TABLE.test(name))
+  !existsSync(join(location, 'CURRENT')) && (await readdir(location)).some(needsManifest)
+
+const needsManifest = (name: string): boolean => TABLE.test(name) || (LOG.test(name) && name !== FIRST_LOG)
 
 export const logPath = (location: string, number: number): string =>
   join(location, `${String(number).padStart(6, '0')}.log`)
