@@ -1,4 +1,5 @@
 import {
+  cpSync,
   existsSync,
   readdirSync,
   readFileSync,
@@ -12,7 +13,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
-import { createClusterNode, nodeSetup, SILENT, type Logger } from '@kvorum/server'
+import { checkDirectory, createClusterNode, nodeSetup, SILENT, type Logger } from '@kvorum/server'
 import { markDamaged } from '@kvorum/storage'
 import { UNTIMED } from '#src/metrics/disk.js'
 import { freePort } from './freePort.js'
@@ -209,3 +210,35 @@ for (const name of ['state/CURRENT', 'log/0000000000000001.wal'])
     symlinkSync(join(store, name), join(store, name))
     await t.rejects(start(), { name: 'StartError', message: /^The files in .* cannot be used .*ELOOP/ })
   })
+
+const problemsIn = async (store: string): Promise<readonly string[]> =>
+  (await checkDirectory(join(store, '..'), '', () => undefined)).problems
+
+async function putAndStop(node: KvNode, key: string): Promise<void> {
+  await putKey(node, key, Buffer.from(key))
+  await stored(node)
+  await node.stop()
+}
+
+t.test('a log that lacks the last start is refused, however often the member is started', async t => {
+  const { store, start } = await memberOf(t)
+  const [log, older, newer] = [join(store, 'log'), join(store, 'older'), join(store, 'newer')]
+  await putAndStop(await start(), 'first')
+  cpSync(log, older, { recursive: true })
+  await putAndStop(await start(), 'second')
+  renameSync(log, newer)
+  renameSync(older, log)
+  t.match(await problemsIn(store), [/^The log is older than the state store/])
+  const refusal = { name: 'StartError', message: /^The log is older than the state store/ }
+  for (let tries = 0; tries < 2; tries++)
+    await t.rejects(
+      start().then(node => node.stop()),
+      refusal,
+    )
+  rmSync(log, { recursive: true })
+  renameSync(newer, log)
+  t.same(await problemsIn(store), [])
+  const node = await start()
+  t.equal(await countKeys(node), 2)
+  await node.stop()
+})

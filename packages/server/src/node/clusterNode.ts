@@ -52,6 +52,7 @@ import { tendStrays } from './logStrays.js'
 import { isInDoubt, mended } from './mendedLog.js'
 import { MetaChecksum } from './metaChecksum.js'
 import { additionOf } from './newMember.js'
+import { lacksLastStart, OLDER_LOG, type RecoveredLog } from './olderLog.js'
 import { findPlace, type Place } from './place.js'
 import { roomNeedsOf, roomOf, type FileSystem } from './roomNeeds.js'
 import { scrub } from './scrubbing.js'
@@ -143,6 +144,7 @@ async function createWith(
   })
   if (disk !== logDisk) held.push(disk)
   if (opened.kind === 'refused') throw new StartError(opened.reason)
+  if (opened.kind === 'recovered') refuseOlderLog(setup, opened.recovered, engine)
   const found = opened.kind === 'fresh' ? null : opened.store.log.identity
   const place = await findPlace(setup, engine, found, directory)
   if (cipher !== null && opened.kind === 'recovered' && opened.recovered.hasPlainEntries)
@@ -179,6 +181,16 @@ async function refuseOtherKeys(log: Recovered | null, { state }: StatePlaces): P
   // A running member may have added a key since they were read.
   await refuseIfInUse(state)
   throw new StartError(log.reason)
+}
+
+/** With --auto-replace the start goes on: the other members refuse the directory, and the member then replaces itself. */
+function refuseOlderLog({ config, logger }: NodeSetup, log: RecoveredLog, engine: StateEngine): void {
+  if (!lacksLastStart(log, engine.found.lastStart)) return
+  if (config.autoReplace) return logger.error({}, OLDER_LOG)
+  throw new StartError(
+    `${OLDER_LOG} Put back the log of the last run, or replace this member (kvorum member replace). ` +
+      'If it is the only member, save what is left with kvorum recover.',
+  )
 }
 
 /** Their names have to be as durable as what is written into them. */

@@ -4,6 +4,7 @@ import { checkRow, CorruptRecordError } from '@kvorum/machine'
 import { loadMetaState } from '@kvorum/placement'
 import { EngineError, type Finding } from '@kvorum/storage'
 import { isMetaRow, META_CHECKSUM_ROW, verifyMetaRows } from '../node/metaChecksum.js'
+import { lacksLastStart, OLDER_LOG } from '../node/olderLog.js'
 import { rowPages, type Fetch } from '../node/rowPages.js'
 import { firstCause } from '../node/stateStore.js'
 import { runOn } from '../snapshot/shardSources.js'
@@ -63,6 +64,7 @@ async function checkState(
     }
     await verifyMetaRows(fetch, log.boot?.boot ?? 0)
     await runOn(fetch)(loadMetaState())
+    if (lacksLastStart(log, engine.found?.lastStart ?? null)) problems.push(OLDER_LOG)
   } catch (error) {
     if (!(error instanceof EngineError || error instanceof MalformedError)) throw error
     problems.push(`The state store is damaged: ${firstCause(error)}`)

@@ -9,6 +9,7 @@ import {
   isMarkedDamaged,
   LevelEngine,
   type Engine,
+  type StateEngine,
 } from '@kvorum/storage'
 import { SnapshotError } from '../snapshot/sourceFile.js'
 import { openStoredLog, storeIn, type StoredLog } from './storedLog.js'
@@ -20,7 +21,7 @@ export interface StoppedMember {
   readonly directory: string
   readonly log: StoredLog
   /** Opens a copy of the state store, once: LevelDB rewrites files when it opens them. Throws EngineError. */
-  readonly openState: () => Promise<Engine>
+  readonly openState: () => Promise<Engine & Partial<Pick<StateEngine, 'found'>>>
 }
 
 /** `work` gets the members, which cannot start meanwhile, and a folder for its own files. Throws SnapshotError. */
@@ -59,7 +60,7 @@ async function openMember(
   opened.push(await lock(directory, state, join(scratch, 'lock')))
   const log = await openStoredLog(directory, keyFile)
   opened.push(log.reader)
-  const openState = async (): Promise<Engine> => {
+  const openState: StoppedMember['openState'] = async () => {
     const copy = join(scratch, 'state')
     // Closing any handle of the lock file would release the lock.
     const filter = (path: string): boolean => basename(path) !== LOCK
@@ -74,7 +75,7 @@ async function openMember(
       throw new SnapshotError(
         `${directory} is encrypted: name the file with its keys in --encryption-key-file.`,
       )
-    return EncryptedEngine.open(level, log.cipher)
+    return Object.assign(await EncryptedEngine.open(level, log.cipher), { found: level.found })
   }
   return { directory, log, openState }
 }
