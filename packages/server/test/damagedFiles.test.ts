@@ -116,18 +116,19 @@ t.test(
 
 interface Member {
   readonly store: string
-  readonly start: () => Promise<KvNode>
+  readonly start: (logger?: Logger) => Promise<KvNode>
 }
 
-async function memberOf(t: Test): Promise<Member> {
+async function memberOf(t: Test, ...flags: string[]): Promise<Member> {
   const dataDir = join(t.testdir(), 'data')
   const peer = `http://127.0.0.1:${await freePort()}`
   const config = configOf(
     ...['--name=n', `--data-dir=${dataDir}`, `--listen-peer-urls=${peer}`, `--initial-cluster=n=${peer}`],
     ...[`--initial-advertise-peer-urls=${peer}`, '--election-timeout=100', '--heartbeat-interval=20'],
+    ...flags,
   )
-  const start = async (): Promise<KvNode> => {
-    const node = await createClusterNode(nodeSetup(config, SILENT, reason => void t.fail(reason)))
+  const start = async (logger = SILENT): Promise<KvNode> => {
+    const node = await createClusterNode(nodeSetup(config, logger, reason => void t.fail(reason)))
     await until(() => node.status().ready, 'the node')
     return node
   }
@@ -241,4 +242,39 @@ t.test('a log that lacks the last start is refused, however often the member is 
   const node = await start()
   t.equal(await countKeys(node), 2)
   await node.stop()
+})
+
+t.test('the only member says so if the end of its log is missing', async t => {
+  const { store, start } = await memberOf(t)
+  const segment = join(store, 'log', '0000000000000001.wal')
+  const errors: string[] = []
+  const logger: Logger = { ...SILENT, error: (_, text) => void errors.push(text) }
+  await putAndStop(await start(), 'first')
+  const node = await start(logger)
+  await putKey(node, 'second', Buffer.from('second'))
+  const older = readFileSync(segment)
+  await putAndStop(node, 'third')
+  t.same([...errors, ...(await problemsIn(store))], [])
+  writeFileSync(segment, older)
+  t.match(await problemsIn(store), [/^The end of the log is missing/])
+  await (await start(logger)).stop()
+  t.match(errors, [/^The end of the log is missing/])
+})
+
+t.test('a check finds a state store that is too old for the log, or missing', async t => {
+  const { store, start } = await memberOf(t, '--snapshot-count=2', '--snapshot-catchup-entries=1')
+  const [state, older] = [join(store, 'state'), join(store, 'older')]
+  await putAndStop(await start(), 'first')
+  cpSync(state, older, { recursive: true })
+  const node = await start()
+  for (let i = 0; i < KEYS; i++) {
+    await putKey(node, `key ${i}`, Buffer.of(i))
+    await stored(node)
+  }
+  await node.stop()
+  t.same(await problemsIn(store), [])
+  rmSync(state, { recursive: true })
+  t.match(await problemsIn(store), [/^The state store is damaged: its folder is missing/])
+  renameSync(older, state)
+  t.match((await problemsIn(store)).join(), /The state store is older than the log: shard \d+ lacks changes/)
 })

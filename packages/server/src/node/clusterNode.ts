@@ -58,6 +58,7 @@ import { roomNeedsOf, roomOf, type FileSystem } from './roomNeeds.js'
 import { scrub } from './scrubbing.js'
 import { appendWithReserve, writeWithReserve } from './startRoom.js'
 import { openState, refuseIfInUse, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
+import { hasLostEnd, LOST_END } from './storedPositions.js'
 import { storePort } from './storePort.js'
 import { Questions } from './questions.js'
 import { StoreReserve } from './storeReserve.js'
@@ -150,6 +151,8 @@ async function createWith(
   if (cipher !== null && opened.kind === 'recovered' && opened.recovered.hasPlainEntries)
     await encryptRest(opened.store, setup.logger)
   const log = await openOwnLog(setup, { engine, disk, opened, place, directory: places.log, cipher })
+  if (place.bootstrap.nodes.length === 1 && (await hasLostEnd(need => engine.fetch(need), log.groups)))
+    setup.logger.error({ directory: places.log }, LOST_END)
   const level = Math.max(
     place.bootstrap.level ?? FIRST_LEVEL,
     cipher === null ? FIRST_LEVEL : ENCRYPTED_LEVEL,

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { equalBytes, MalformedError, META_GROUP, type StoreRow } from '@kvorum/model'
+import { equalBytes, MalformedError, META_GROUP, type GroupId, type StoreRow } from '@kvorum/model'
 import { checkRow, CorruptRecordError } from '@kvorum/machine'
 import { loadMetaState } from '@kvorum/placement'
 import { EngineError, type Finding } from '@kvorum/storage'
@@ -7,6 +7,7 @@ import { isMetaRow, META_CHECKSUM_ROW, verifyMetaRows } from '../node/metaChecks
 import { lacksLastStart, OLDER_LOG } from '../node/olderLog.js'
 import { rowPages, type Fetch } from '../node/rowPages.js'
 import { firstCause } from '../node/stateStore.js'
+import { appliedIn, hasLostEnd, LOST_END } from '../node/storedPositions.js'
 import { runOn } from '../snapshot/shardSources.js'
 import { withStoppedMembers, type StoppedMember } from './stoppedMember.js'
 import type { StoredLog } from './storedLog.js'
@@ -43,11 +44,21 @@ const logProblems = ({ findings, groups }: StoredLog): string[] => [
     .map(({ file, offset }) => `The log file ${file} is damaged at byte ${offset}.`),
   ...groups
     .filter(({ corrupt }) => corrupt !== null)
-    .map(
-      ({ group }) =>
-        `The log of ${group === META_GROUP ? 'members and users' : `shard ${group}`} is incomplete.`,
-    ),
+    .map(({ group }) => `The log of ${nameOf(group)} is incomplete.`),
 ]
+
+const nameOf = (group: GroupId): string => (group === META_GROUP ? 'members and users' : `shard ${group}`)
+
+/** The log is purged only up to what the state store has on disk. */
+async function purgedTooEarly(fetch: Fetch, { groups }: StoredLog): Promise<string[]> {
+  const problems: string[] = []
+  for (const { group, base } of groups) {
+    const applied = await appliedIn(fetch, group)
+    if (applied !== null && applied < base.index)
+      problems.push(`The state store is older than the log: ${nameOf(group)} lacks changes that were purged.`)
+  }
+  return problems
+}
 
 async function checkState(
   { log, openState }: StoppedMember,
@@ -63,8 +74,10 @@ async function checkState(
       told((rows += page.length))
     }
     await verifyMetaRows(fetch, log.boot?.boot ?? 0)
-    await runOn(fetch)(loadMetaState())
+    const meta = await runOn(fetch)(loadMetaState())
     if (lacksLastStart(log, engine.found?.lastStart ?? null)) problems.push(OLDER_LOG)
+    else if (meta?.nodes.length === 1 && (await hasLostEnd(fetch, log.groups))) problems.push(LOST_END)
+    problems.push(...(await purgedTooEarly(fetch, log)))
   } catch (error) {
     if (!(error instanceof EngineError || error instanceof MalformedError)) throw error
     problems.push(`The state store is damaged: ${firstCause(error)}`)

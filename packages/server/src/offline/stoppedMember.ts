@@ -1,4 +1,4 @@
-import { constants } from 'node:fs'
+import { constants, existsSync } from 'node:fs'
 import { access, cp, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
@@ -61,6 +61,7 @@ async function openMember(
   const log = await openStoredLog(directory, keyFile)
   opened.push(log.reader)
   const openState: StoppedMember['openState'] = async () => {
+    if (!existsSync(state)) throw new EngineError('corrupt', 'its folder is missing')
     const copy = join(scratch, 'state')
     // Closing any handle of the lock file would release the lock.
     const filter = (path: string): boolean => basename(path) !== LOCK
