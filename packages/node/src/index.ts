@@ -19,6 +19,7 @@ export {
   type CorruptCheck,
   type MaintenanceOptions,
 } from './state/maintenance.js'
+export { LOST_ENTRIES } from './consensus/lostEntries.js'
 export { REFUSAL_SENTENCES } from './members/identity.js'
 export { isSettled, joinAnswer } from './members/joining.js'
 export { newcomerBootstrap } from './members/newcomerBootstrap.js'

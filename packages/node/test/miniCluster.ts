@@ -302,6 +302,23 @@ export class MiniNode {
     }
   }
 
+  /** Copies what is on the disk now. The result puts the copy back. */
+  copyDisk(): () => void {
+    const restorer = <Key, Value>(map: Map<Key, Value>, copied: (value: Value) => Value): (() => void) => {
+      const copy = [...map].map(([key, value]) => [key, copied(value)] as const)
+      return () => {
+        map.clear()
+        for (const [key, value] of copy) map.set(key, value)
+      }
+    }
+    const restorers = [
+      restorer(this.rows, row => row),
+      restorer(this.log, entries => [...entries]),
+      restorer(this.#disk, known => known),
+    ]
+    return () => restorers.forEach(restore => restore())
+  }
+
   /** A new process begins with what the last one left. */
   restart(): void {
     const row = this.rows.get(toKeyString(META_ROW))

@@ -31,6 +31,7 @@ import { createDiskTimes, type DiskTimes } from './metrics/disk.js'
 import { registerFeatures } from './metrics/features.js'
 import { createPeerTallies } from './metrics/peers.js'
 import { watchForDamagedLog } from './replacement/damagedLog.js'
+import { checkNotRefused, rememberRefusal } from './replacement/refusedStore.js'
 import { isOutdated, setUnusableAside, startingOver } from './replacement/unusableStore.js'
 import { checkServices } from './services/services.js'
 import { PendingSplits } from './snapshot/pendingSplits.js'
@@ -135,6 +136,7 @@ function tellingOf(config: ServerConfig, parts: ServerParts): Telling {
   const startOver = startingOver(config, parts.again, parts.fatal)
   const events = new EventLog()
   const fatal = (reason: string): void => {
+    rememberRefusal(config.dataDir, reason)
     if (startOver !== null && isOutdated(reason)) return startOver()
     events.add('error', reason, {})
     events.writeNow()
@@ -147,6 +149,7 @@ function tellingOf(config: ServerConfig, parts: ServerParts): Telling {
 async function prepared(given: ServerConfig, parts: ServerParts, logger: Logger): Promise<ServerConfig> {
   const { names = SYSTEM_NAMES, openRegistry = null } = parts
   if (given.autoReplace) await setUnusableAside(given.dataDir, logger)
+  checkNotRefused(given.dataDir)
   const config = isBegun(given.dataDir) ? given : await agreed(given, { names, openRegistry, logger })
   const warnings = await makeDurably(config.dataDir, path => {
     const directory = prepareDataDirectory(path)

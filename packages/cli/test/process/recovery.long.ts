@@ -72,6 +72,8 @@ t.test('a copy of a data directory is refused, older or as old as the one that i
   await node.stop('SIGKILL')
   exchange()
   await refused(t, node, WAY_BACK)
+  // Its start count has caught up now.
+  await refused(t, node, /old copy at an earlier start/)
   restore()
 
   for (let start = 0; start < 2; start++) {
@@ -85,6 +87,25 @@ t.test('a copy of a data directory is refused, older or as old as the one that i
   node.start()
   await load.progress(20, cluster.nodes)
   await judge(t, cluster, load)
+})
+
+t.test('a copy that was made while the member ran is refused', async t => {
+  const cluster = await Cluster.start(t)
+  const load = await Load.start(cluster)
+  await load.progress(20, cluster.nodes)
+  const node = cluster.others(await cluster.leader())[0]!
+  const { dataDir } = node.plan
+  const copy = join(cluster.directory, 'copy')
+  node.pause()
+  cpSync(dataDir, copy, { recursive: true })
+  node.resume()
+  await load.progress(50, cluster.nodes)
+  await node.stop('SIGKILL')
+  rmSync(dataDir, { recursive: true })
+  renameSync(copy, dataDir)
+  await refused(t, node, /lacks entries that it had acknowledged.*kvorum member replace/)
+  await refused(t, node, /old copy at an earlier start/)
+  await load.progress(20, cluster.others(node))
 })
 
 t.test('a copy that is started beside the original is refused; the original goes on', async t => {

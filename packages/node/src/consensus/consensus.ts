@@ -5,6 +5,7 @@ import { nodeOfReplica } from '../state/membership.js'
 import { sendTo, type Group, type Turn } from '../state/state.js'
 import { gatherBeat, isBeat, isCrowded } from './beatOutbox.js'
 import { keepEarly } from './earlyMessages.js'
+import { stopIfEntriesLost } from './lostEntries.js'
 
 /** Everything that goes into raft goes through here; what comes out of it is collected in settle.ts. */
 export function stepGroup(turn: Turn, group: Group, event: RaftEvent): void {
@@ -18,13 +19,14 @@ export function receiveRaft(turn: Turn, from: NodeId, groupId: GroupId, message:
   if (group !== null) stepGroup(turn, group, { kind: 'receive', now: turn.now, message })
 }
 
-/** Whom the message is for; null: nobody here, or it does not come from where its sender lives. */
+/** Whom the message is for; null: nobody here, it does not come from where its sender lives, or it has stopped this node. */
 export function receivedBy(turn: Turn, from: NodeId, groupId: GroupId, message: Message): Group | null {
   const group = turn.state.groups.get(groupId)
   if (group === undefined) keepEarly(turn, from, groupId, message)
   if (group === undefined || group.raft === null || message.to !== group.replica) return null
   const known = nodeOfReplica(group, message.from)
   if (known !== null && known !== from) return null
+  if (stopIfEntriesLost(turn, group, message)) return null
   // A leader may be one that this replica's log does not tell of yet, and wants an answer all the same.
   if (known === null && group.heard.size < HEARD_MAX) group.heard.set(message.from, from)
   return group

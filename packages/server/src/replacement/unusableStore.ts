@@ -2,7 +2,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { LIMITS } from '@kvorum/model'
-import { REFUSAL_SENTENCES } from '@kvorum/node'
+import { LOST_ENTRIES, REFUSAL_SENTENCES } from '@kvorum/node'
 import { syncDirectory } from '@kvorum/storage'
 import type { ServerConfig } from '../config/config.js'
 import { REPLACED, STORE } from '../foundData.js'
@@ -21,9 +21,11 @@ const MARK = 'UNUSABLE'
 export const STARTS_OVER =
   'The data of this member cannot be used. It is set aside, and the member joins as a new one'
 
-/** Whether the other members have refused the directory because it is not what they saw last. */
+/** Whether the node has stopped because its directory is not what the other members saw last. */
 export const isOutdated = (reason: string): boolean =>
-  reason === REFUSAL_SENTENCES.otherDirectory || reason === REFUSAL_SENTENCES.olderDirectory
+  reason === REFUSAL_SENTENCES.otherDirectory ||
+  reason === REFUSAL_SENTENCES.olderDirectory ||
+  reason === LOST_ENTRIES
 
 /** What makes the server start over; null: it must not, or cannot restart itself. */
 export function startingOver(

@@ -3,6 +3,7 @@ import {
   createNode,
   firstTurn,
   needsTurn,
+  LOST_ENTRIES,
   REFUSAL_SENTENCES,
   turn,
   type Input,
@@ -437,7 +438,8 @@ export class SimNode {
     const told =
       (reason === REFUSAL_SENTENCES.removedMember && this.world.observer.members.isRemoved(this.id)) ||
       (reason === REFUSAL_SENTENCES.otherDirectory && this.wiped)
-    if (!this.damaged && !this.errorInjected && !told)
+    // No fault takes acknowledged entries away unnoticed, so this would be a false alarm.
+    if (reason === LOST_ENTRIES || (!this.damaged && !this.errorInjected && !told))
       throw new Failure('fatal', { node: this.station, reason })
     this.#end('failed')
   }
