@@ -1,3 +1,4 @@
+import { linkSignals } from './linkedSignal.js'
 import { METHODS } from './method.js'
 import { openedUnless } from './opening.js'
 import { responsesOf } from './responses.js'
@@ -15,7 +16,18 @@ export async function* snapshotPieces(
   transport: Transport,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<SnapshotPiece, void, undefined> {
-  const ended = AbortSignal.any(signal === undefined ? [transport.closing] : [signal, transport.closing])
+  const ended = linkSignals(signal, transport.closing)
+  try {
+    yield* download(transport, ended.signal)
+  } finally {
+    ended.unlink()
+  }
+}
+
+async function* download(
+  transport: Transport,
+  ended: AbortSignal,
+): AsyncGenerator<SnapshotPiece, void, undefined> {
   ended.throwIfAborted()
   const { stream, fail } = await openedUnless(ended, transport.stream(METHODS.snapshot))
   const abort = (): void => stream.cancel()

@@ -3,6 +3,7 @@ import type { pb } from '@kvorum/protocol'
 import type { Channel } from '../channel.js'
 import { sleep } from '../clock.js'
 import { invalid, KvorumError } from '../error.js'
+import { linkSignals } from '../linkedSignal.js'
 import { METHODS } from '../method.js'
 import type { CallOptions } from '../options.js'
 import { SessionLease } from './sessionLease.js'
@@ -94,9 +95,12 @@ export class WriteSessions {
   async #patiently(opening: Promise<void>, until: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#channel.settings
     const opened = new AbortController()
-    const over = signal === undefined ? opened.signal : AbortSignal.any([signal, opened.signal])
-    const givenUp = sleep(clock, until - clock.now(), over).catch(() => undefined)
-    await Promise.race([opening, givenUp]).finally(() => opened.abort())
+    const over = linkSignals(signal, opened.signal)
+    const givenUp = sleep(clock, until - clock.now(), over.signal).catch(() => undefined)
+    await Promise.race([opening, givenUp]).finally(() => {
+      opened.abort()
+      over.unlink()
+    })
   }
 
   #replaceSlow(): void {

@@ -3,6 +3,7 @@ import type { Entry } from '../entry.js'
 import { invalid, KvorumError } from '../error.js'
 import type { Bytes, Keys } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
+import { linkSignals } from '../linkedSignal.js'
 import { oneOf } from '../operations.js'
 import { checkNames } from '../optionNames.js'
 import type { WatchBatch, WatchEvent } from '../watch.js'
@@ -78,9 +79,8 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<ChangeBatch, void, undefined> {
-    const { signal: own } = this.#options
     const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
-    const signal = own === undefined ? lock.signal : AbortSignal.any([own, lock.signal])
+    const { signal, unlink } = linkSignals(this.#options.signal, lock.signal)
     const reading: Reading = { lock, signal, handedOut: 0, marked: 0, done: 0, saving: Promise.resolve() }
     try {
       let done = await this.position()
@@ -105,6 +105,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
         }
       }
     } finally {
+      unlink()
       await reading.saving
       await lock.release().catch(() => undefined)
     }

@@ -3,6 +3,7 @@ import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
+import { linkSignals } from '../linkedSignal.js'
 import { folderOf } from './place.js'
 import { viewOf, type ViewOptions } from './view.js'
 
@@ -46,7 +47,7 @@ type FolderView = View<'denied' | 'closed'>
 /** Views of several folders as one. A folder that the user may not read is left out, if there is another. */
 async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options: ViewOptions): View {
   const over = new AbortController()
-  const signal = options.signal === undefined ? over.signal : AbortSignal.any([options.signal, over.signal])
+  const { signal, unlink } = linkSignals(options.signal, over.signal)
   const known = new Map<FolderView, readonly Entry[] | null>()
   const next = new Map<
     FolderView,
@@ -78,6 +79,7 @@ async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options:
     }
   } finally {
     over.abort()
+    unlink()
     await Promise.allSettled(next.values())
   }
 }

@@ -4,6 +4,7 @@ import { inDoubt, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
+import { linkSignals } from '../linkedSignal.js'
 import { compare, op, type Txn, type TxnResult } from '../txn.js'
 
 /** Options for acquiring a lock or semaphore, holding a barrier, or joining an election. */
@@ -39,7 +40,7 @@ export async function takePlace(
 ): Promise<Place> {
   given?.throwIfAborted()
   const lease = await leaseFor(db, ttl, given)
-  const signal = given === undefined ? lease.signal : AbortSignal.any([lease.signal, given])
+  const { signal, unlink } = linkSignals(lease.signal, given)
   const key = concatBytes(folder, utf8(lease.id.toString(16)))
   try {
     const revision = await join(db, key, value, lease, signal)
@@ -55,6 +56,8 @@ export async function takePlace(
     // What cannot be revoked now ends with its time.
     await lease.revoke().catch(() => undefined)
     throw error
+  } finally {
+    unlink()
   }
 }
 

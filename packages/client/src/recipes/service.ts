@@ -19,6 +19,7 @@ import { invalid, KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
+import { linkSignals } from '../linkedSignal.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
 import type { Instance } from './instances.js'
@@ -158,7 +159,9 @@ export class Registration {
     for (let failures = 0; !closing.aborted;) {
       if (this.#lease?.signal.aborted === false) {
         failures = 0
-        await aborted(AbortSignal.any([closing, this.#lease.signal]))
+        const { signal, unlink } = linkSignals(closing, this.#lease.signal)
+        await aborted(signal)
+        unlink()
         continue
       }
       await this.#register().catch((error: unknown) => {

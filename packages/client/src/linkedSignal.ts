@@ -1,0 +1,39 @@
+/** A signal that is aborted along with any of its sources, and with the same reason. */
+export interface LinkedSignal {
+  readonly signal: AbortSignal
+  /** Detaches it from its sources. Call this when the work is over. */
+  readonly unlink: () => void
+}
+
+/** All signals linked to one source share a listener, because Node.js warns about more than ten. */
+const followersOf = new WeakMap<AbortSignal, Set<AbortController>>()
+
+/**
+ * Replaces `AbortSignal.any`. In Node.js 20 a source keeps an entry for every signal that was ever derived from it, so
+ * a long-lived one, such as a program's shutdown signal, would grow with each call.
+ */
+export function linkSignals(...given: readonly (AbortSignal | undefined)[]): LinkedSignal {
+  const sources = given.filter(source => source !== undefined)
+  if (sources.length === 1) return { signal: sources[0]!, unlink: () => undefined }
+  const controller = new AbortController()
+  const aborted = sources.find(source => source.aborted)
+  if (aborted !== undefined) controller.abort(aborted.reason)
+  else for (const source of sources) follow(source, controller)
+  return { signal: controller.signal, unlink: () => sources.forEach(source => unfollow(source, controller)) }
+}
+
+function follow(source: AbortSignal, controller: AbortController): void {
+  const followers = followersOf.get(source) ?? new Set()
+  if (followers.size === 0) source.addEventListener('abort', abortFollowers, { once: true })
+  followersOf.set(source, followers.add(controller))
+}
+
+function unfollow(source: AbortSignal, controller: AbortController): void {
+  const followers = followersOf.get(source)
+  followers?.delete(controller)
+  if (followers?.size === 0) source.removeEventListener('abort', abortFollowers)
+}
+
+function abortFollowers(this: AbortSignal): void {
+  for (const follower of followersOf.get(this) ?? []) follower.abort(this.reason)
+}

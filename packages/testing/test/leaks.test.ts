@@ -1,0 +1,54 @@
+import { getEventListeners } from 'node:events'
+import t from 'tap'
+import type { KvorumClient } from '@kvorum/client'
+import { simulate } from '@kvorum/testing'
+
+const ONE_NODE = { seed: 1, nodes: 1 }
+
+/** Its listeners, and the signals that `AbortSignal.any` derived from it, which Node.js keeps in a set of its own. */
+function attachedTo(signal: AbortSignal): number {
+  const derived = Object.getOwnPropertySymbols(signal).find(key => key.description === 'kDependantSignals')
+  const set = derived === undefined ? undefined : (Reflect.get(signal, derived) as Set<unknown> | undefined)
+  return getEventListeners(signal, 'abort').length + (set?.size ?? 0)
+}
+
+async function readFirst(items: AsyncIterable<unknown>): Promise<void> {
+  const iterator = items[Symbol.asyncIterator]()
+  await iterator.next()
+  await iterator.return?.()
+}
+
+const USES: Record<string, (db: KvorumClient, signal: AbortSignal) => Promise<unknown>> = {
+  'the first write of a client': (db, signal) => db.put('k', 'v', { signal }),
+  'a lock': async (db, signal) => (await db.lock('l', { signal })).release(),
+  'an election': async (db, signal) => (await db.campaign('e', 'me', { signal })).release(),
+  'a change stream': (db, signal) => readFirst(db.changeStream('s', 'k', { signal })),
+  'a snapshot that fails': (db, signal) => readFirst(db.snapshot({ signal })).catch(() => undefined),
+  'a list of instances': (db, signal) => readFirst(db.instances('api', { signal })),
+}
+
+for (const [name, use] of Object.entries(USES))
+  t.test(`${name} leaves nothing on a signal that outlives it`, async t => {
+    await simulate(ONE_NODE, async ({ db }) => {
+      const { signal } = new AbortController()
+      await use(db, signal)
+      t.equal(attachedTo(signal), 0)
+    })
+  })
+
+t.test('those who wait for a lock share one listener on their signal, which cancels them all', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    await db.lock('l')
+    const stop = new AbortController()
+    const waiters: Promise<unknown>[] = []
+    for (let count = 0; count < 3; count++) {
+      waiters.push(db.lock('l', { signal: stop.signal }).catch((error: unknown) => error))
+      await clock.sleep(1_000)
+    }
+    await (await db.lock('other', { signal: stop.signal })).release()
+    t.equal(attachedTo(stop.signal), 1, 'more than ten would print a warning')
+    stop.abort('enough')
+    t.strictSame(await Promise.all(waiters), ['enough', 'enough', 'enough'])
+    t.equal(attachedTo(stop.signal), 0)
+  })
+})
