@@ -52,3 +52,25 @@ t.test('those who wait for a lock share one listener on their signal, which canc
     t.equal(attachedTo(stop.signal), 0)
   })
 })
+
+t.test('instances does not pile up handlers on a promise while a service changes', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const registration = await db.register('api', { address: 'a:0' })
+    const lists = db.instances('api')
+    await lists.next()
+    // A pending promise keeps its handlers, and with them every list that they can reach.
+    const handlers = new Map<unknown, number>()
+    const then = Reflect.get(Promise.prototype, 'then') as (...handlers: unknown[]) => unknown
+    const { restore } = t.capture(Promise.prototype, 'then', function (this: unknown, ...given: unknown[]) {
+      handlers.set(this, (handlers.get(this) ?? 0) + 1)
+      return then.apply(this, given)
+    })
+    for (let port = 1; port <= 20; port++) {
+      await registration.update({ address: `a:${port}` })
+      await lists.next()
+    }
+    restore()
+    await lists.return()
+    t.ok(Math.max(...handlers.values()) < 10)
+  })
+})

@@ -1,4 +1,5 @@
 import { concatBytes, decodeInstance, isHealthy, SERVICES, utf8 } from '@kvorum/model'
+import { BoundedQueue } from '../boundedQueue.js'
 import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
@@ -43,19 +44,20 @@ function instanceIn({ value }: Entry): Instance[] {
 
 type View<End = void> = AsyncGenerator<readonly Entry[], End, undefined>
 type FolderView = View<'denied' | 'closed'>
+type Asked = Promise<{ view: FolderView; step: Awaited<ReturnType<FolderView['next']>> }>
 
 /** Views of several folders as one. A folder that the user may not read is left out, if there is another. */
 async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options: ViewOptions): View {
   const over = new AbortController()
   const { signal, unlink } = linkSignals(options.signal, over.signal)
   const known = new Map<FolderView, readonly Entry[] | null>()
-  const next = new Map<
-    FolderView,
-    Promise<{ view: FolderView; step: Awaited<ReturnType<FolderView['next']>> }>
-  >()
+  const next = new Map<FolderView, Asked>()
+  // Not Promise.race: the promise of a folder that stays quiet would keep every list that won against it.
+  const settled = new BoundedQueue<Asked>(folders.length)
   const ask = (view: FolderView): void => {
     const asked = view.next().then(step => ({ view, step }))
-    asked.catch(() => undefined)
+    const report = (): Promise<void> => settled.push(asked)
+    void asked.then(report, report)
     next.set(view, asked)
   }
   for (const prefix of folders) {
@@ -65,7 +67,7 @@ async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options:
   }
   try {
     while (next.size > 0) {
-      const { view, step } = await Promise.race(next.values())
+      const { view, step } = await (await settled.next()).value!
       if (step.done === true) {
         if (signal.aborted || step.value === 'closed') return
         next.delete(view)
