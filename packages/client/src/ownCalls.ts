@@ -138,6 +138,8 @@ class OwnStream extends Duplex {
     if (!this.#over) {
       this.#over = true
       this.#call?.cancel()
+      // Leaving a loop over the stream destroys it. Its owner holds on to it until there is a status.
+      this.emit('status', CANCELLED)
     }
     done(error)
   }
