@@ -68,7 +68,7 @@ export function publishLost(hub: ShardHub, first: Revision, revision: Revision):
 }
 
 export function publishTo(turn: Turn, hub: ShardHub, events: RevisionEvents): void {
-  addRecent(hub.recent, events, turn.state.options.limits.recentEventsBytesMax)
+  addRecent(hub.recent, events, turn.state.options.limits.recentEventsBytesMax, turn.now)
   for (const [watcher, list] of wantedOf(hub, events.events)) deliver(turn, watcher, events.revision, list)
 }
 

@@ -1,4 +1,4 @@
-import { assert, type Revision, type RevisionEvents } from '@kvorum/model'
+import { assert, type KeyValue, type Millis, type Revision, type RevisionEvents } from '@kvorum/model'
 
 /** The last events of a shard, bounded by bytes, so that watchers a little behind need no disk. */
 export interface RecentEvents {
@@ -8,28 +8,33 @@ export interface RecentEvents {
   bytes: number
   /** Every revision above this is in the list. */
   after: Revision
+  /** How many at the end of the list have not been copied yet; see `copyOldest`. */
+  uncopied: number
 }
 
 interface Recent {
   readonly events: RevisionEvents
   readonly bytes: number
+  readonly at: Millis
 }
 
 /** In the place of what was dropped, so that it is not kept alive until the list is cut. */
-const GONE: Recent = { events: { revision: 0, events: [] }, bytes: 0 }
+const GONE: Recent = { events: { revision: 0, events: [] }, bytes: 0, at: 0 }
 
 export const createRecent = (revision: Revision): RecentEvents => ({
   list: [],
   start: 0,
   bytes: 0,
   after: revision,
+  uncopied: 0,
 })
 
-export function addRecent(recent: RecentEvents, events: RevisionEvents, bytesMax: number): void {
+export function addRecent(recent: RecentEvents, events: RevisionEvents, bytesMax: number, now: Millis): void {
   const last = recent.start < recent.list.length ? recent.list.at(-1)!.events.revision : recent.after
   assert(events.revision > last, () => `events of revision ${events.revision} after ${last}`)
   const bytes = eventBytes(events)
-  recent.list.push({ events, bytes })
+  recent.list.push({ events, bytes, at: now })
+  recent.uncopied++
   recent.bytes += bytes
   while (recent.bytes > bytesMax && recent.start < recent.list.length) {
     const dropped = recent.list[recent.start]!
@@ -41,6 +46,41 @@ export function addRecent(recent: RecentEvents, events: RevisionEvents, bytesMax
     recent.list.splice(0, recent.start)
     recent.start = 0
   }
+  copyOldest(recent, now)
+}
+
+/** Under heavy load events are dropped sooner than this, so they cost no copy. */
+const COPY_AFTER_MS = 5_000
+/** More than one, to catch up after a burst; few, so that no turn takes long. */
+const COPIES_PER_ADD = 4
+
+/**
+ * Keys and values are views of larger buffers, such as the 8 KiB blocks of Node's pool. With few writes between many reads,
+ * every event would keep a block of its own alive, and the list would take sixty times the bytes that it counts.
+ */
+function copyOldest(recent: RecentEvents, now: Millis): void {
+  const { list } = recent
+  recent.uncopied = Math.min(recent.uncopied, list.length - recent.start)
+  for (let left = COPIES_PER_ADD; left > 0 && recent.uncopied > 0; left--) {
+    const index = list.length - recent.uncopied
+    const { events, bytes, at } = list[index]!
+    if (now - at < COPY_AFTER_MS) return
+    list[index] = { events: copyOf(events), bytes, at }
+    recent.uncopied--
+  }
+}
+
+const copyOf = ({ revision, events }: RevisionEvents): RevisionEvents => ({
+  revision,
+  events: events.map(({ kind, kv, prev }) => ({ kind, kv: detached(kv), prev: prev && detached(prev) })),
+})
+
+const detached = (kv: KeyValue): KeyValue => ({ ...kv, key: unpooled(kv.key), value: unpooled(kv.value) })
+
+function unpooled(bytes: Uint8Array): Uint8Array {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
 }
 
 /** The events of `revision` are not kept, and so neither are those before them. */
