@@ -33,6 +33,7 @@ export class GrpcServer {
   readonly #limits: ConnectionLimits
   readonly #connections = new Set<Connection>()
   #rounds: NodeJS.Timeout | null = null
+  #graceEnd: NodeJS.Timeout | undefined
   #draining = false
 
   constructor(service: Service, options: Partial<ServerOptions> = {}) {
@@ -58,10 +59,11 @@ export class GrpcServer {
   drain(graceMs: number): void {
     this.#draining = true
     for (const connection of this.#connections) connection.drain()
-    setTimeout(() => this.close(), graceMs).unref()
+    this.#graceEnd ??= setTimeout(() => this.close(), graceMs).unref()
   }
 
   close(): void {
+    clearTimeout(this.#graceEnd)
     this.#draining = true
     for (const connection of this.#connections) connection.close()
   }

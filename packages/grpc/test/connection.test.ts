@@ -116,6 +116,16 @@ t.test('a server that closes tells why, and ends what is under way', async t => 
   t.equal(service.opened.length, 2)
 })
 
+t.test('a closed server is not kept in memory by the timer of its drain', async t => {
+  const { server } = start(t)
+  const set = t.capture(globalThis, 'setTimeout', setTimeout)
+  const cleared = t.capture(globalThis, 'clearTimeout', clearTimeout)
+  server.drain(60_000)
+  const [timer] = set()
+  server.close()
+  t.ok(cleared().some(({ args }) => args[0] === (timer as { returned: unknown }).returned))
+})
+
 t.test('a socket that was lost before it was accepted is no connection', async t => {
   const { connect, server } = start(t)
   const client = connect()
