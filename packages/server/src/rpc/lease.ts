@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { assert, LIMITS, NO_LEASE, type ClientRequest } from '@kvorum/model'
 import type { Edge } from '../edge/edge.js'
 import { send } from './forward.js'
@@ -19,6 +20,8 @@ export function completeGrant(edge: Edge, request: ClientRequest): ClientRequest
  */
 export const leaseKeepAlive: Streaming<'etcdserverpb.Lease/LeaseKeepAlive'> = (edge, out) => {
   const gone = new AbortController()
+  // Each renewal that is under way listens, and Node.js warns of a leak from eleven on.
+  setMaxListeners(0, gone.signal)
   let underWay = 0
   let halfClosed = false
   let answered: Promise<void> = Promise.resolve()

@@ -39,8 +39,10 @@ const TXN = 'etcdserverpb.KV/Txn'
 const OWN_LEASE_SECONDS = 60
 
 /** What a call goes on with when its client has gone: the effects must be known to be undone. */
-export const unhurried = <Given extends Caller>(call: Given): Given => ({ ...call, signal: NEVER })
-const NEVER = new AbortController().signal
+export const unhurried = <Given extends Caller>(call: Given): Given => ({
+  ...call,
+  signal: new AbortController().signal,
+})
 
 /** All keys of the queue: '0' is the byte after '/'. */
 export const queueRange = (name: Uint8Array) => ({

@@ -1,0 +1,46 @@
+import { once } from 'node:events'
+import { connect } from 'node:http2'
+import t, { type Test } from 'tap'
+import { startNode } from '@kvorum/embed'
+
+t.setTimeout(120_000)
+
+const LISTENING = { 'listen-client-urls': 'http://127.0.0.1:0' }
+
+/** The warnings about too many listeners that Node.js prints during the test. */
+function listenerWarnings(t: Test): readonly string[] {
+  const heard: string[] = []
+  const hear = ({ name, message }: Error): void => {
+    if (name === 'MaxListenersExceededWarning') heard.push(message)
+  }
+  process.on('warning', hear)
+  t.teardown(() => void process.off('warning', hear))
+  return heard
+}
+
+t.test('many renewals on one stream do not make Node.js warn of a leak', async t => {
+  const warnings = listenerWarnings(t)
+  await using node = await startNode({ flags: LISTENING })
+  const { id } = await node.db.lease(60)
+  const body = `{"ID":"${id}"}\n`.repeat(30)
+  const answer = await fetch(`http://${node.addresses[0]}/v3/lease/keepalive`, { method: 'POST', body })
+  t.equal((await answer.text()).match(/"TTL":"60"/g)?.length, 30)
+  t.strictSame(warnings, [])
+})
+
+t.test('many locks at a time do not make Node.js warn of a leak', async t => {
+  const warnings = listenerWarnings(t)
+  await using node = await startNode({ flags: LISTENING })
+  // On one connection, the requests arrive together.
+  const session = connect(`http://${node.addresses[0]}`)
+  const lock = async (name: string): Promise<unknown> => {
+    const stream = session.request({ ':method': 'POST', ':path': '/v3/lock/lock' }).resume()
+    stream.end(JSON.stringify({ name: btoa(name) }))
+    const [headers] = (await once(stream, 'response')) as [Record<string, unknown>]
+    return headers[':status']
+  }
+  const statuses = await Promise.all(Array.from({ length: 30 }, (_, at) => lock(`lock-${at}`)))
+  session.destroy()
+  t.strictSame(new Set(statuses), new Set([200]))
+  t.strictSame(warnings, [])
+})
