@@ -1,5 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:http2'
+import { createServer, type AddressInfo } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { startNode } from '@kvorum/embed'
 
@@ -43,4 +45,30 @@ t.test('many locks at a time do not make Node.js warn of a leak', async t => {
   session.destroy()
   t.strictSame(new Set(statuses), new Set([200]))
   t.strictSame(warnings, [])
+})
+
+/** The URL of a port that accepts connections and closes them. */
+async function unusedUrl(t: Test): Promise<string> {
+  const server = createServer(socket => socket.destroy()).listen(0, '127.0.0.1')
+  t.teardown(() => void server.close())
+  await once(server, 'listening')
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+t.test('the metrics of a member go away when it is removed', async t => {
+  const peerFlags = {
+    'listen-peer-urls': 'http://127.0.0.1:0',
+    'initial-advertise-peer-urls': await unusedUrl(t),
+  }
+  await using node = await startNode({ flags: { ...LISTENING, ...peerFlags } })
+  const { id } = await node.db.addMember([await unusedUrl(t)], { learner: true })
+  const isListed = async (): Promise<boolean> => {
+    const metrics = await (await fetch(`http://${node.addresses[0]}/metrics`)).text()
+    return metrics.includes(`To="${id.toString(16)}"`)
+  }
+  while (!(await isListed())) await nextTurn()
+  await node.db.removeMember(id)
+  const giveUp = AbortSignal.timeout(30_000)
+  while ((await isListed()) && !giveUp.aborted) await nextTurn()
+  t.equal(await isListed(), false)
 })

@@ -37,6 +37,8 @@ export interface TransportOptions {
   readonly tls?: PeerTls | null
   /** Where what happens with a peer is counted; by default nobody wants to know. */
   readonly tallyOf?: (peer: NodeId) => PeerTally
+  /** Called when a node is no longer a peer, so that its counts can be dropped. */
+  readonly forgetTally?: (peer: NodeId) => void
   /** Other times than the usual ones; for tests and for odd networks. */
   readonly timing?: Partial<TransportTiming>
 }
@@ -104,7 +106,11 @@ export class PeerTransport {
         link.abandon()
       }
     }
-    for (const node of before.keys()) if (!peers.has(node)) this.#acceptor.dropPeer(node)
+    for (const node of before.keys()) {
+      if (peers.has(node)) continue
+      this.#acceptor.dropPeer(node)
+      this.#options.forgetTally?.(node)
+    }
     for (const peer of peers.keys()) this.#link(peer, 'control')
   }
 

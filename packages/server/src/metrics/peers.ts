@@ -5,7 +5,10 @@ import { Durations } from './durations.js'
 import { readMetric, type Sample } from './readMetric.js'
 
 /** What happened on the connections with other members, under etcd's names. */
-export type PeerTallies = (peer: NodeId) => PeerTally
+export interface PeerTallies {
+  readonly tallyOf: (peer: NodeId) => PeerTally
+  readonly forgetTally: (peer: NodeId) => void
+}
 
 /** Doubling from a tenth of a millisecond to three seconds. */
 const ROUND_TRIP_BUCKETS = Array.from({ length: 16 }, (_, exponent) => 0.0001 * 2 ** exponent)
@@ -51,13 +54,14 @@ export function createPeerTallies(registry: Registry): PeerTallies {
     'Time to open a connection to another member, in seconds, measured every ten seconds.',
     each((tally, To) => Durations.samples([tally.roundTrips], ROUND_TRIP, { To }, ROUND_TRIP_BUCKETS)),
   )
-  return peer => {
+  const tallyOf = (peer: NodeId): Tally => {
     const known = tallies.get(peer)
     if (known !== undefined) return known
     const tally = new Tally()
     tallies.set(peer, tally)
     return tally
   }
+  return { tallyOf, forgetTally: peer => void tallies.delete(peer) }
 }
 
 type Count = 'sentBytes' | 'receivedBytes' | 'sendFailures'

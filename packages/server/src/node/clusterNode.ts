@@ -249,7 +249,7 @@ async function startRuntime(
         tls: peerTls,
         random: Math.random,
         events,
-        ...(peerTallies === undefined ? {} : { tallyOf: peerTallies }),
+        ...peerTallies,
         timing: { silenceMs: silenceAfter(config.electionTimeoutMs) },
       }),
     )
