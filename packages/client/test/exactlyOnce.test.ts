@@ -78,7 +78,8 @@ t.test('servers without sessions get plain writes, which are not repeated', asyn
 })
 
 t.test('more writes at once than a session can have take another', async t => {
-  const { db, fake, tags } = await rigged(t, [])
+  // Time stands still: on a slow machine, writes would give up waiting for the second session.
+  const { db, fake, tags } = await rigged(t, [], { clock: new ManualClock() })
   await Promise.all(Array.from({ length: 300 }, () => db.put('k', 'v')))
   const parts = tags.map(tag => tag.split(':').map(Number))
   t.ok(
