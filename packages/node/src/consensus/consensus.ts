@@ -28,11 +28,17 @@ export function receivedBy(turn: Turn, from: NodeId, groupId: GroupId, message: 
   if (known !== null && known !== from) return null
   if (stopIfEntriesLost(turn, group, message)) return null
   // A leader may be one that this replica's log does not tell of yet, and wants an answer all the same.
-  if (known === null && group.heard.size < HEARD_MAX) group.heard.set(message.from, from)
+  if (known === null) remember(group, message.from, from)
   return group
 }
 
 const HEARD_MAX = 64
+
+/** The oldest makes room: after many moves, a new leader must still be answered. */
+function remember({ heard }: Group, replica: ReplicaId, node: NodeId): void {
+  if (heard.size >= HEARD_MAX) heard.delete(heard.keys().next().value!)
+  heard.set(replica, node)
+}
 
 /**
  * Sends raft's messages to the nodes where their receivers live. What has not been compared yet is not offered to
