@@ -1,8 +1,9 @@
 import { encodeShardCommand, groupId, utf8, type ClientRequest } from '@kvorum/model'
-import { rangesBetween } from '@kvorum/placement'
+import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
 import t from 'tap'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, put, reply } from './requests.js'
+import { ledBy } from './threeShards.js'
 
 /** Hashes and views of all shards of a node, at one revision. */
 
@@ -131,3 +132,53 @@ t.test(
     t.strictSame(others, [first, first])
   },
 )
+
+t.test('hashes and views wait for a split that a member has yet to apply', async t => {
+  const made = cluster(true)
+  const last = fill(made)
+  const node = made.nodes.find(each => each !== made.leaderOf(0) && each !== made.leaderOf(2))!
+  const { hash } = hashOf(made, node, last)
+  made.isLost = parcel =>
+    parcel.kind === 'raft' &&
+    parcel.group === 2 &&
+    parcel.message.to === node.state.groups.get(groupId(2))!.replica
+  const command = encodeMetaCommand({ kind: 'splitShard', at: utf8('k'), group: null })
+  made.ask(made.leaderOf(0)!, { kind: 'meta', command })
+  made.until(() => node.state.shards.shards.length === 4)
+  t.notOk(node.state.groups.has(groupId(4)))
+  const asked = node.request({ kind: 'hashKv', revision: last })
+  node.put({ kind: 'holdState', id: 1 })
+  made.run(500)
+  made.isLost = () => false
+  made.until(() => node.results.has(asked) && node.held.length > 0)
+  t.match(reply(node.results.get(asked)!), { hash })
+  t.not(node.held[0]!.view, null)
+})
+
+t.test('a hash begins again if a shard is split while it waits for another', async t => {
+  const made = cluster(true)
+  const last = fill(made)
+  const leader = made.nodes[0]!
+  const node = made.nodes[2]!
+  ledBy(made, leader)
+  const { hash } = hashOf(made, node, last)
+  const { replica } = node.state.groups.get(groupId(1))!
+  const withhold = (...groups: number[]): void => {
+    made.isLost = parcel =>
+      parcel.kind === 'raft' && groups.includes(parcel.group) && parcel.message.to === replica
+  }
+  withhold(1)
+  made.ask(leader, put('a', 'later'))
+  const asked = node.request({ kind: 'hashKv', revision: last })
+  made.until(() => node.state.standings.length > 0)
+  withhold(1, 2)
+  const command = encodeMetaCommand({ kind: 'splitShard', at: utf8('k'), group: null })
+  made.ask(leader, { kind: 'meta', command })
+  made.until(() => node.state.shards.shards.length === 4)
+  withhold(2)
+  made.run(500)
+  withhold()
+  made.until(() => node.results.has(asked))
+  t.match(reply(node.results.get(asked)!), { hash })
+  t.equal(node.state.hashes, 0)
+})

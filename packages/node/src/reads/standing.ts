@@ -149,6 +149,10 @@ function isThere(state: NodeState, { shards }: Standing): boolean {
   })
 }
 
-/** No waiting brings it here. */
-const isLost = (state: NodeState, { shards }: Standing): boolean =>
-  shards.some(({ group }) => !isReadElsewhere(state, group) && state.groups.get(group)?.quarantined !== null)
+/** A missing replica comes with the split that makes it. Reads of some shards do not wait for that: they can go elsewhere. */
+const isLost = (state: NodeState, { shards, among }: Standing): boolean =>
+  shards.some(({ group }) => {
+    if (isReadElsewhere(state, group)) return false
+    const replica = state.groups.get(group)
+    return replica === undefined ? among !== null : replica.quarantined !== null
+  })
