@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { groupId, HeldStateLost, utf8, type HeldShard } from '@kvorum/model'
 import { createOverlay, createReader, hashKv, loadMachine, overlaySnapshot, type Step } from '@kvorum/machine'
-import { rangesBetween } from '@kvorum/placement'
+import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
 import t from 'tap'
 import { heldShard } from '#src/driver/heldShards.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
@@ -100,6 +100,25 @@ t.test('every node can read all shards at one revision, of its own rows or from 
 t.test('a node without a replica says so instead of hashing a part', async t => {
   const cluster = five()
   const result = cluster.ask(cluster.nodes[3]!, { kind: 'hashKv', revision: 0 })
+  t.equal(result.ok ? 'hashed' : result.error.code, 'unhealthy')
+})
+
+t.test('a replica that a move has left behind is not hashed', async t => {
+  const cluster = five()
+  const [node, second, third] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  for (const [id, leader] of [third, second].entries()) {
+    cluster.ask(cluster.leaderOf(id)!, { kind: 'moveLeader', group: groupId(id), to: leader.id })
+    cluster.until(() => cluster.leaderOf(id) === leader)
+  }
+  // The shard's leader cannot report that the move is over, so the old replica keeps its rows.
+  cluster.isLost = parcel => parcel.kind === 'request' && parcel.request.kind === 'meta'
+  const ids = cluster.nodes.map(({ id }) => id)
+  const move = { group: groupId(1), before: ids.slice(0, 3), nodes: ids.slice(1, 4), override: false }
+  cluster.ask(third, { kind: 'meta', command: encodeMetaCommand({ kind: 'placeShard', ...move }) })
+  const stale = node.state.groups.get(groupId(1))!
+  cluster.until(() => stale.isDropped)
+  t.ok(cluster.ask(second, put('a', 'newer')).ok)
+  const result = cluster.ask(node, { kind: 'hashKv', revision: 0 })
   t.equal(result.ok ? 'hashed' : result.error.code, 'unhealthy')
 })
 

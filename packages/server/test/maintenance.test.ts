@@ -113,6 +113,19 @@ t.test('hashes and defragmentation', async t => {
   t.same((await post(server, 'defragment', {})).body, {}, 'no header')
 })
 
+t.test('a member whose own replicas cannot be hashed just now reads the shards from the others', async t => {
+  await using server = await running()
+  const { node } = server
+  const held = t.capture(node, 'holdState', () => Promise.resolve(null))
+  node.refusal = 'unhealthy'
+  await post(server, 'hashkv', {})
+  t.equal(held().length, 0, 'not without --replicas')
+  node.plan = { ...node.plan, replicas: 3 }
+  await post(server, 'hashkv', {})
+  await post(server, 'hash', {})
+  t.equal(held().length, 2)
+})
+
 t.test('downgrades: the checks and their order', async t => {
   await using server = await running()
   const refused = async (action: string, version: string) => {

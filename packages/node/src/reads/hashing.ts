@@ -11,6 +11,7 @@ import {
 import { hashKv, type Reader, type Step } from '@kvorum/machine'
 import { resolvedByLog } from '@kvorum/placement'
 import { answerCall, failCall, finishCall, type Call } from '../calls/calls.js'
+import { isReadElsewhere } from '../calls/remotes.js'
 import { termOf } from '../state/headers.js'
 import { inOracleMode } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
@@ -70,6 +71,8 @@ function hashAllKeys(turn: Turn, call: Call, revision: Revision): void {
 function hashStanding(turn: Turn, call: Call, at: StandsAt, revision: Revision): boolean {
   const { state } = turn
   const groups = state.shards.shards.map(({ group }) => group)
+  // Nothing has waited for such a replica, and one that a move has left behind lacks the newest writes.
+  if (groups.some(group => isReadElsewhere(state, group))) return false
   const shards = shardsOf(turn, { groups, merging: null, remote: null })
   const first = shards?.machines[0]
   if (shards === null || first === undefined) return false

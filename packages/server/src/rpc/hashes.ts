@@ -12,7 +12,8 @@ const HASH_KV = 'etcdserverpb.Maintenance/HashKV'
  * asks those who lead the shards that it does not have.
  */
 export const hashKv: Unary<typeof HASH_KV> = async (edge, message, call) => {
-  if (hasAllShards(edge.node)) return forward(HASH_KV)(patient(edge), message, call)
+  const own = await hashHere(edge, () => forward(HASH_KV)(patient(edge), message, call))
+  if (own !== null) return own
   const hashed = await hashElsewhere(edge, Math.max(0, Number(message.revision)), call)
   if (!hashed.ok) return hashed
   const { hash: value, revision, compactRevision } = hashed.value
@@ -26,9 +27,20 @@ export const hashKv: Unary<typeof HASH_KV> = async (edge, message, call) => {
 }
 
 export const hash: Unary<typeof HASH> = async (edge, message, call) => {
-  if (hasAllShards(edge.node)) return forward(HASH)(patient(edge), message, call)
+  const own = await hashHere(edge, () => forward(HASH)(patient(edge), message, call))
+  if (own !== null) return own
   const hashed = await hashElsewhere(edge, 0, call)
   return hashed.ok ? ok({ header: headerOf(edge, hashed.value), hash: hashed.value.hash }) : hashed
+}
+
+/** Null: some shards must be read from other members. The node also finds that out for itself, if a replica is being moved. */
+async function hashHere<Value>(
+  { node }: Edge,
+  ask: () => Promise<Result<Value>>,
+): Promise<Result<Value> | null> {
+  if (!hasAllShards(node)) return null
+  const own = await ask()
+  return !own.ok && own.error.code === 'unhealthy' && (node.shards()?.replicas ?? 0) > 0 ? null : own
 }
 
 /** A hash reads all data, which may take far longer than other requests are given. */
