@@ -234,6 +234,8 @@ export interface GroupStatus {
   readonly quarantined: boolean
   /** Votes or entries may be lost, so only a new member can take its place. */
   readonly logDamaged?: boolean
+  /** It is being moved to or from this node, and other members serve its keys meanwhile. */
+  readonly inTransit?: boolean
   readonly logicalBytes: number
 }
 

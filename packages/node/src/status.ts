@@ -1,5 +1,5 @@
 import { META_GROUP, type GroupStatus, type NodeStatus, type Revision } from '@kvorum/model'
-import { toldVersion } from '@kvorum/placement'
+import { placedShard, toldVersion } from '@kvorum/placement'
 import { highestLevelOf } from './members/levels.js'
 import { isUnchecked } from './state/checking.js'
 import { headerTerm } from './state/headers.js'
@@ -18,7 +18,7 @@ export function statusOf(
   const known = metaOf(state)
   const first = state.shards.shards[0]
   const shard = first === undefined ? undefined : state.groups.get(first.group)
-  const groups = [...state.groups.values()].map(statusOfGroup)
+  const groups = [...state.groups.values()].map(group => statusOfGroup(state, group))
   const leader = metaLeader(state)
   const problems = problemsOf(state)
   const revision = newestRevision(state)
@@ -120,6 +120,7 @@ function problemsOf(state: NodeState): string[] {
     else if (raft === null) problems.push(`group ${id} is loading`)
     else if (isUnfilled(group))
       problems.push(`group ${id} has no data, and no member is sending it a snapshot`)
+    else if (isInTransit(state, group)) continue
     else if (raft.leader === 0) problems.push(`group ${id} has no leader`)
     else if (machine.installing) problems.push(`group ${id} is receiving a snapshot`)
     else if (isUnchecked(group)) problems.push(`group ${id} has not passed the data check yet`)
@@ -129,12 +130,23 @@ function problemsOf(state: NodeState): string[] {
   return problems
 }
 
+/**
+ * A replica that a move has taken away, or is still filling. No shard counts on it, and its requests go to other members. When a
+ * member is drained or lost, all the others may be filling replicas at once, and a load balancer must not skip them all.
+ */
+function isInTransit(state: NodeState, { id, raft, replica, machine, isDropped, rangeLost }: Group): boolean {
+  if (isDropped) return true
+  if (!machine.installing || rangeLost || raft?.config.voters.includes(replica) === true) return false
+  const meta = metaOf(state)
+  return meta !== null && placedShard(meta, id)?.settled === false
+}
+
 /** Where shards are placed, some members only learn from the meta group, and vote in shards. */
 const isPlacing = (meta: Group | undefined): boolean => (meta?.machine.meta?.placement.replicas ?? 0) > 0
 
 const isLearner = (group: Group): boolean => group.raft?.config.learners.includes(group.replica) ?? false
 
-function statusOfGroup(group: Group): GroupStatus {
+function statusOfGroup(state: NodeState, group: Group): GroupStatus {
   const { raft, machine } = group
   return {
     group: group.id,
@@ -150,6 +162,7 @@ function statusOfGroup(group: Group): GroupStatus {
     learner: isLearner(group),
     quarantined: group.quarantined !== null,
     logDamaged: (group.recovered?.corrupt ?? null) !== null,
+    inTransit: isInTransit(state, group),
     logicalBytes: machine.shard?.logicalBytes ?? 0,
   }
 }

@@ -1,9 +1,10 @@
 import t from 'tap'
-import { groupId, utf8 } from '@kvorum/model'
-import { encodeMetaCommand } from '@kvorum/placement'
+import { groupId, pointRange, utf8 } from '@kvorum/model'
+import { encodeMetaCommand, placedShard } from '@kvorum/placement'
 import { statusOf } from '#src/status.js'
+import { metaOf } from '#src/state/membership.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
-import { leader, put } from './requests.js'
+import { get, leader, put } from './requests.js'
 import { revisionOf, threeShards } from './threeShards.js'
 
 const FIRST = groupId(1)
@@ -57,4 +58,35 @@ t.test('after a restart, Status has the revision of the shards that the member h
   node.restart()
   cluster.until(() => statusOf(node.state, () => 0).ready)
   t.equal(revisionAt(node), revision)
+})
+
+const problemsAt = ({ state }: MiniNode): readonly string[] => statusOf(state, () => 0).problems
+
+t.test('members stay ready while a replica moves from one to the other', async t => {
+  const cluster = threeShards({ nodes: 4, replicas: 3 })
+  cluster.ask(cluster.nodes[0]!, put('a', 'v'))
+  cluster.until(() => cluster.nodes.every(node => problemsAt(node).length === 0))
+  const placeAt = ({ state }: MiniNode) => placedShard(metaOf(state)!, FIRST)!
+  const before = placeAt(cluster.nodes[0]!).nodes
+  const to = cluster.nodes.find(({ id }) => !before.includes(id))!
+  const from = cluster.nodes.find(node => node !== to && node !== cluster.leaderOf(1))!
+  const nodes = cluster.nodes.filter(node => node !== from).map(({ id }) => id)
+  const command = encodeMetaCommand({ kind: 'placeShard', group: FIRST, before, nodes, override: false })
+  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  cluster.ask(to, { kind: 'meta', command })
+  const problems = new Set<string>()
+  const runUntil = (condition: () => boolean): void =>
+    cluster.until(() => {
+      for (const problem of cluster.nodes.flatMap(problemsAt)) problems.add(problem)
+      return condition()
+    }, 120_000)
+  runUntil(() => to.state.groups.get(FIRST)?.installing != null)
+  t.ok(cluster.ask(to, get(pointRange(utf8('a')))).ok, 'it serves the shard from elsewhere')
+  t.match(
+    statusOf(to.state, () => 0).groups.find(({ group }) => group === FIRST),
+    { inTransit: true },
+  )
+  cluster.isLost = () => false
+  runUntil(() => placeAt(to).settled && !from.state.groups.has(FIRST))
+  t.strictSame([...problems], [])
 })

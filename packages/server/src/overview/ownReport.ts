@@ -41,10 +41,12 @@ export function ownReport(
       id: peer.toString(16),
       isConnected: connected,
     })),
-    replicas: status.groups.map(({ group, isLeader, committed, applied }) => ({
-      shard: group,
-      isLeader,
-      lag: Math.max(0, committed - applied),
-    })),
+    replicas: status.groups
+      .filter(({ inTransit }) => inTransit !== true)
+      .map(({ group, isLeader, committed, applied }) => ({
+        shard: group,
+        isLeader,
+        lag: Math.max(0, committed - applied),
+      })),
   }
 }
