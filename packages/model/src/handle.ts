@@ -152,6 +152,8 @@ export interface NodeStatus {
   /** Why it gives its leaderships away at present: its `disk`, or its `event loop`; null: it need not. */
   readonly slowness: string | null
   readonly diskRoom: DiskRoomLeft
+  /** Who votes in the meta group; with --replicas, at most five members do. Absent or empty: not known. */
+  readonly metaVoters?: readonly bigint[]
   readonly groups: readonly GroupStatus[]
   readonly peers: readonly PeerStatus[]
   readonly counters: Readonly<Record<string, number>>

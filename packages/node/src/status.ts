@@ -45,6 +45,7 @@ export function statusOf(
     problems,
     slowness: state.slowness.cause,
     diskRoom: diskRoomLeft(state),
+    metaVoters: votersOf(meta),
     groups,
     // Of the node's own connections: a broken link is to be seen, although messages go round it.
     peers: [...state.peers.values()].map(({ node, way, level }) => ({
@@ -143,6 +144,11 @@ function isInTransit(state: NodeState, { id, raft, replica, machine, isDropped, 
 
 /** Where shards are placed, some members only learn from the meta group, and vote in shards. */
 const isPlacing = (meta: Group | undefined): boolean => (meta?.machine.meta?.placement.replicas ?? 0) > 0
+
+function votersOf(group: Group | undefined): bigint[] {
+  const { replicas = [], voters = [] } = group?.raft?.config ?? {}
+  return replicas.filter(({ id }) => voters.includes(id)).map(({ node }) => node)
+}
 
 const isLearner = (group: Group): boolean => group.raft?.config.learners.includes(group.replica) ?? false
 

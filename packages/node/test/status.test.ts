@@ -90,3 +90,8 @@ t.test('members stay ready while a replica moves from one to the other', async t
   runUntil(() => placeAt(to).settled && !from.state.groups.has(FIRST))
   t.strictSame([...problems], [])
 })
+
+t.test('Status names the members that vote in the meta group', async t => {
+  const { nodes } = threeShards({ nodes: 6, replicas: 3 })
+  t.strictSame(statusOf(nodes[5]!.state, () => 0).metaVoters, [1n, 2n, 3n, 4n, 5n])
+})

@@ -225,6 +225,16 @@ t.test('the doctor counts the losses that the weakest shard survives', async t =
   t.match(found('1', '5'), [{ severity: 'critical', text: /shard 2 cannot be written/ }])
 })
 
+t.test('with more than five members, the doctor counts those that vote in the meta group', async t => {
+  const found = (down: string) => {
+    const members = '1234567'.split('').map(id => member(id, down.includes(id) ? null : WELL))
+    return diagnose(facts(members, { metaVoters: '12345'.split('') }))[0]
+  }
+  t.match(found('45'), { severity: 'critical', text: /survives the loss of no other member/ })
+  t.match(found('345'), { severity: 'critical', text: /nothing can be written/ })
+  t.match(found('567'), { severity: 'warning', text: /survives the loss of 1 more/ })
+})
+
 t.test('members of an older release count towards the majority', async t => {
   const older = { ...member('2', null), isOlder: true } as const
   t.match(diagnose(facts([member('1', WELL), older, member('3', null)])), [

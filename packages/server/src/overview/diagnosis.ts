@@ -15,6 +15,8 @@ export interface Facts extends Omit<ClusterReport, 'findings'> {
   readonly plan: ShardPlan | null
   /** Changes of leader that this member has seen in the last quarter of an hour, in the group that had most. */
   readonly elections: number
+  /** The members that vote in the meta group. Absent or empty: not known here. */
+  readonly metaVoters?: readonly string[]
 }
 
 type Told = MemberOverview & { readonly report: MemberReport }
@@ -73,12 +75,12 @@ const isRunning = (member: MemberOverview, facts: Facts): boolean =>
 
 /** How many more voters may be lost, and what that means. Negative: a majority is lost already. */
 function margin(facts: Facts): { readonly spare: number; readonly text: string } {
-  const { members, shards } = facts
+  const { members, shards, metaVoters = [] } = facts
   const voters = members.filter(({ isLearner }) => !isLearner)
   const running = new Set(voters.filter(voter => isRunning(voter, facts)).map(({ id }) => id))
   const spareOf = (ids: readonly string[]): number =>
     ids.filter(id => running.has(id)).length - Math.floor(ids.length / 2) - 1
-  const ofCluster = spareOf(voters.map(({ id }) => id))
+  const ofCluster = spareOf(metaVoters.length > 0 ? metaVoters : voters.map(({ id }) => id))
   if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority nothing can be written' }
   const spare = shards.reduce((least, { replicas }) => Math.min(least, spareOf(replicas)), ofCluster)
   const stopped = shards.filter(({ replicas }) => spareOf(replicas) < 0).map(({ id }) => id)

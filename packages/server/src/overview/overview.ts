@@ -137,7 +137,7 @@ export class Overview {
 
   async #gather(): Promise<ClusterReport> {
     const node = this.#node
-    const { alarms } = node.status()
+    const { alarms, metaVoters = [] } = node.status()
     const members = await Promise.all(node.members().map(member => this.#overviewOf(member)))
     const facts = {
       cluster: node.cluster.toString(16),
@@ -151,7 +151,8 @@ export class Overview {
       })),
     }
     const elections = this.#events.electionsSince(Date.now() - ELECTIONS_MS)
-    return { ...facts, findings: diagnose({ ...facts, plan: node.shardPlan(), elections }) }
+    const known = { plan: node.shardPlan(), elections, metaVoters: metaVoters.map(id => id.toString(16)) }
+    return { ...facts, findings: diagnose({ ...facts, ...known }) }
   }
 
   async #overviewOf(member: Member): Promise<MemberOverview> {
