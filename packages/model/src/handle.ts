@@ -173,6 +173,8 @@ export interface PeerStatus {
   readonly node: bigint
   readonly connected: boolean
   readonly queuedBytes: number
+  /** The member that relays messages to it. Absent: none does. */
+  readonly through?: bigint
   /** What it knows, as it said last. */
   readonly level: Level
 }

@@ -53,6 +53,7 @@ export function statusOf(
       connected: way.direct,
       queuedBytes: queuedBytes(node),
       level,
+      ...(way.through === null ? {} : { through: way.through.node }),
     })),
     counters: {
       ...state.counters,

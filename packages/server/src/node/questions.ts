@@ -16,10 +16,12 @@ export class Questions {
   #last = 0
   #answering = 0
 
-  /** Null: there was none within the time. Only for members that know such questions. */
-  ask(to: NodeId, text: string, timeoutMs: number): Promise<string | null> {
-    const port = this.#port
-    if (port === null || this.#open.size >= OPEN_MAX) return Promise.resolve(null)
+  /**
+   * Null: there was none within the time. Only for members that know such questions. `through`: the member that relays the question,
+   * and the answer; it must know them, too.
+   */
+  ask(to: NodeId, text: string, timeoutMs: number, through: NodeId | null = null): Promise<string | null> {
+    if (this.#port === null || this.#open.size >= OPEN_MAX) return Promise.resolve(null)
     const id = ++this.#last
     return new Promise(resolve => {
       const end = (answer: string | null): void => {
@@ -29,7 +31,7 @@ export class Questions {
       }
       const late = setTimeout(() => end(null), timeoutMs)
       this.#open.set(id, { to, end })
-      port.send(to, [{ kind: 'question', id, text }])
+      this.#send(to, through, { kind: 'question', id, text })
     })
   }
 
@@ -38,7 +40,9 @@ export class Questions {
     return {
       ...events,
       onParcels: (from, parcels) => {
-        const rest = parcels.some(isTelling) ? parcels.filter(parcel => !this.#take(from, parcel)) : parcels
+        const rest = parcels.some(isForQuestions)
+          ? parcels.filter(parcel => !this.#take(from, parcel))
+          : parcels
         if (rest.length > 0) events.onParcels(from, rest)
       },
       onDown: peer => {
@@ -58,22 +62,29 @@ export class Questions {
     return port
   }
 
-  #take(from: NodeId, parcel: Parcel): boolean {
-    if (parcel.kind === 'answer') {
-      const asked = this.#open.get(parcel.id)
-      if (asked?.to === from) asked.end(parcel.text === '' ? null : parcel.text)
-    } else if (parcel.kind === 'question') void this.#reply(from, parcel.id, parcel.text)
-    return isTelling(parcel)
+  #send(to: NodeId, through: NodeId | null, message: Telling): void {
+    this.#port?.send(through ?? to, [through === null ? message : { kind: 'relay', to, message }])
   }
 
-  async #reply(to: NodeId, id: number, question: string): Promise<void> {
+  #take(sender: NodeId, parcel: Parcel): boolean {
+    const { from, message } = parcel.kind === 'relayed' ? parcel : { from: sender, message: parcel }
+    if (message.kind === 'answer') {
+      const asked = this.#open.get(message.id)
+      if (asked?.to === from) asked.end(message.text === '' ? null : message.text)
+    } else if (message.kind === 'question') void this.#reply(from, from === sender ? null : sender, message)
+    return isTelling(message)
+  }
+
+  async #reply(to: NodeId, through: NodeId | null, { id, text: question }: Telling): Promise<void> {
     if (this.#answering >= ANSWERING_MAX) return
     this.#answering++
     const text = await this.answer(question).catch(() => '')
     this.#answering--
-    this.#port?.send(to, [
-      { kind: 'answer', id, text: text.length > LIMITS.tellingCharactersMax ? '' : text },
-    ])
+    this.#send(to, through, {
+      kind: 'answer',
+      id,
+      text: text.length > LIMITS.tellingCharactersMax ? '' : text,
+    })
   }
 
   #lost(peer: NodeId): void {
@@ -86,3 +97,9 @@ const OPEN_MAX = 1_024
 const ANSWERING_MAX = 64
 
 const isTelling = ({ kind }: Parcel): boolean => kind === 'question' || kind === 'answer'
+
+/** What this member is only asked to relay goes to the node, like any other message. */
+const isForQuestions = (parcel: Parcel): boolean =>
+  isTelling(parcel.kind === 'relayed' ? parcel.message : parcel)
+
+type Telling = Extract<Parcel, { kind: 'question' | 'answer' }>

@@ -171,11 +171,16 @@ export class Overview {
 
   async ask<Value>(member: Pick<Member, 'id'>, question: string): Promise<Heard<Value>> {
     if (member.id === this.#node.self) return heard(await this.#answer(question))
-    const peer = this.#node.status().peers.find(each => each.node === member.id)
-    if (peer?.connected !== true) return { value: null, silence: 'there is no connection to it' }
+    const { peers } = this.#node.status()
+    const peer = peers.find(each => each.node === member.id)
+    // An older relay could not read the question.
+    const relay = peers.find(({ node, level }) => node === peer?.through && level >= ANSWERS)
+    if (peer === undefined || (!peer.connected && relay === undefined))
+      return { value: null, silence: 'there is no connection to it' }
     if (peer.level < ANSWERS)
       return { value: null, silence: 'it runs an older release, which tells nothing', isOlder: true }
-    return heard(await this.#questions.ask(nodeId(member.id), question, ANSWER_MS))
+    const through = relay === undefined ? null : nodeId(relay.node)
+    return heard(await this.#questions.ask(nodeId(member.id), question, ANSWER_MS, through))
   }
 
   #shards(): ShardOverview[] {
