@@ -20,6 +20,7 @@ import {
 } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { put } from './requests.js'
+import { ledBy, threeShards } from './threeShards.js'
 
 /** The level that brought a second learner. */
 const SEVERAL: Level = 3
@@ -173,4 +174,16 @@ t.test('one that was added, and is of an older release, does not get in any more
   cluster.until(() => seatOf(metaIn(a), FOURTH)?.incarnation === late.state.identity.incarnation)
   cluster.until(() => metaIn(late)?.level === SEVERAL)
   t.pass('with the right release it goes on')
+})
+
+t.test('a learner is promoted although it has no replica of a shard that the leader leads', async t => {
+  const cluster = threeShards({ replicas: 3 })
+  const [leader] = cluster.nodes as [MiniNode]
+  ledBy(cluster, leader)
+  t.equal(codeOf(change(cluster, first(FOURTH))), 'ok')
+  const promote = (): string => codeOf(change(cluster, { kind: 'promoteMember', node: FOURTH, strict: true }))
+  t.equal(promote(), 'learnerNotReady', 'not before it has started')
+  cluster.join(tell(leader, FOURTH))
+  cluster.run(5_000)
+  t.equal(promote(), 'ok')
 })

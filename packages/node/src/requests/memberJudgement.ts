@@ -1,5 +1,5 @@
 import type { ErrorCode, Millis, NodeId } from '@kvorum/model'
-import { seatOf, type MemberCommand, type MetaCommand, type MetaState } from '@kvorum/placement'
+import { seatOf, wantedSeats, type MemberCommand, type MetaCommand, type MetaState } from '@kvorum/placement'
 import { mayDrain } from '../shards/balanceView.js'
 import { metaOf } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
@@ -80,8 +80,10 @@ function judgePromotion(state: NodeState, meta: MetaState, node: NodeId): ErrorC
   const seat = seatOf(meta, node)
   const learner = meta.nodes.some(({ id, learner }) => id === node && learner)
   if (seat === undefined || !learner) return null
-  for (const { raft } of state.groups.values()) {
+  for (const { id, raft } of state.groups.values()) {
     if (raft === null || raft.role !== 'leader') continue
+    // With --replicas, it need not have this shard.
+    if (!wantedSeats(meta, id).includes(seat)) continue
     const progress = raft.progress.get(seat.replica)
     if (progress === undefined || progress.match < raft.lastIndex * READY_SHARE) return 'learnerNotReady'
   }
