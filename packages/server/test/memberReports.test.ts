@@ -1,5 +1,14 @@
 import t, { type Test } from 'tap'
-import { LEVEL, nodeId, type Member, type NodeId, type NodeStatus, type PeerStatus } from '@kvorum/model'
+import {
+  groupId,
+  LEVEL,
+  nodeId,
+  type Member,
+  type NodeId,
+  type NodeStatus,
+  type PeerStatus,
+  type ShardsView,
+} from '@kvorum/model'
 import type { TransportPort } from '@kvorum/node'
 import type { Parcel, TransportEvents } from '@kvorum/peer'
 import { Questions } from '#src/node/questions.js'
@@ -26,13 +35,14 @@ function overviewAt(
   count: number,
   status: Partial<NodeStatus>,
   questions = new Questions(),
+  shards: ShardsView | null = null,
 ): Overview {
   const usual = { ...new FakeNode().status(), quotaBytes: 0 }
   const node = Object.assign(new FakeNode(), {
     self: id(self),
     members: () => membersUpTo(count),
     status: () => ({ ...usual, ...status }),
-    shards: () => null,
+    shards: () => shards,
   })
   const vitals = { read: () => ({ eventLoopDelayMs: 0, diskWriteMs: 0 }) } as VitalsMeter
   const tls = () => ({ sources: [] }) as never
@@ -89,4 +99,19 @@ t.test('a member behind a broken link answers through the member that relays', a
 
 t.test('no question goes through a member that is too old to read it', async t => {
   t.strictSame((await behindBrokenLink(t, 4).events(10)).silent, ['n2', 'n3'])
+})
+
+t.test('the leader of a shard on other members is taken from their reports', async t => {
+  const questions = new Questions()
+  const { members } = await overviewAt(1, 1, {}).cluster()
+  t.capture(questions, 'ask', () => Promise.resolve(JSON.stringify(members[0]!.report)))
+  const view = new FakeNode().shards()
+  const elsewhere = { ...view.shards[0]!, leader: 0n as const, replicas: [id(2)] }
+  const shards = [elsewhere, { ...elsewhere, group: groupId(2) }]
+  const peers = [{ node: id(2), connected: true, queuedBytes: 0, level: LEVEL }]
+  const report = await overviewAt(1, 2, { peers, groups: [] }, questions, { ...view, shards }).cluster()
+  t.strictSame(
+    report.shards.map(({ leader }) => leader),
+    ['2', ''],
+  )
 })

@@ -144,7 +144,7 @@ export class Overview {
       time: new Date().toISOString(),
       answeredBy: node.self.toString(16),
       members: members.sort((a, b) => (a.name < b.name ? -1 : 1)),
-      shards: this.#shards(),
+      shards: this.#shards(leadersIn(members)),
       alarms: alarms.map(({ member, alarm }) => ({
         member: member.toString(16),
         alarm: alarm === 'noSpace' ? 'NOSPACE' : 'CORRUPT',
@@ -183,13 +183,14 @@ export class Overview {
     return heard(await this.#questions.ask(nodeId(member.id), question, ANSWER_MS, through))
   }
 
-  #shards(): ShardOverview[] {
+  /** `told`: who says that it leads which shard. The node knows that of a shard elsewhere only while it sends requests there. */
+  #shards(told: ReadonlyMap<number, string>): ShardOverview[] {
     const view = this.#node.shards()
     return (view?.shards ?? []).map(({ group, range, leader, replicas, logicalBytes, operation }) => ({
       id: group,
       from: writtenBytes(range.start),
       to: range.end === null ? null : writtenBytes(range.end),
-      leader: leader === 0n ? '' : leader.toString(16),
+      leader: leader === 0n ? (told.get(group) ?? '') : leader.toString(16),
       replicas: replicas.map(id => id.toString(16)),
       dataBytes: logicalBytes,
       operation: operation.kind,
@@ -208,5 +209,12 @@ const heard = <Value>(answer: string | null): Heard<Value> =>
   answer === null || answer === ''
     ? { value: null, silence: 'it gave no answer in time' }
     : { value: JSON.parse(answer) as Value, silence: '' }
+
+const leadersIn = (members: readonly MemberOverview[]): Map<number, string> =>
+  new Map(
+    members.flatMap(({ id, report }) =>
+      (report?.replicas ?? []).filter(({ isLeader }) => isLeader).map(({ shard }) => [shard, id] as const),
+    ),
+  )
 
 const nameOf = ({ name, id }: Member): string => (name === '' ? id.toString(16) : name)
