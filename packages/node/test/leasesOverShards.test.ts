@@ -2,7 +2,7 @@ import t from 'tap'
 import { groupId, leaseId, utf8, type ClientRequest, type ClientResult, type Op } from '@kvorum/model'
 import { encodeMetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
-import { ALL, get, pairs, put, reply } from './requests.js'
+import { ALL, get, leader, pairs, put, reply } from './requests.js'
 import { locks, revisionOf, threeShards, write } from './threeShards.js'
 
 /** Leases whose keys are in several shards: they live in the first, and end everywhere at one revision. */
@@ -218,4 +218,21 @@ void t.test('the header of an answer about a lease is not behind a write to anot
     ]
     for (const request of requests) t.equal(revisionOf(cluster.ask(node, request)), revision, request.kind)
   }
+})
+
+void t.test('the keys of a lease are no longer read once the request has timed out', async t => {
+  const cluster = new MiniCluster({ nodes: 1 })
+  const node = leader(cluster)
+  cluster.ask(node, grant(7n))
+  for (let batch = 0; batch < 10; batch++) {
+    const success = Array.from({ length: 100 }, (_, at) => putOp(`${batch}/${at}`, 7n))
+    cluster.ask(node, write({ kind: 'txn', compares: [], success, failure: [] }))
+  }
+  cluster.run(1_000)
+  node.storeDelay = 100
+  const result = cluster.ask(node, { kind: 'leaseTimeToLive', id: leaseId(7n), keys: true }, 250)
+  t.notOk(result.ok)
+  cluster.run(200)
+  t.equal(node.state.tasks.size, 0)
+  t.equal(node.state.groups.get(HOME)!.waiting.length, 0, 'and the request is not queued again')
 })

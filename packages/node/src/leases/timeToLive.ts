@@ -95,8 +95,9 @@ function ownKeys(
       else finishCall(later, call, attached)
     },
     failed: later => {
-      awaitLeader(later, group, call)
+      if (!call.done) awaitLeader(later, group, call)
     },
+    isOver: () => call.done,
     holdsLayers: false,
   })
 }
