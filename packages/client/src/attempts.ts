@@ -13,6 +13,7 @@ export class Attempts {
   readonly #retry: RetryPolicy
   readonly #deadline: number
   #failures = 0
+  #timeouts = 0
 
   constructor(settings: Settings, options: CallOptions) {
     this.#settings = settings
@@ -24,9 +25,13 @@ export class Attempts {
     return Math.max(this.#deadline - this.#settings.clock.now(), 1)
   }
 
-  /** For the next attempt. A read leaves time for another one. */
+  /**
+   * For the next attempt. A read leaves time for another one. One timeout suggests a server that hangs; more suggest a
+   * read that needs longer, so each further one doubles the time.
+   */
   timeoutMs(kind: CallKind): number {
-    return kind === 'read' ? Math.min(this.leftMs(), this.#settings.attemptTimeoutMs) : this.leftMs()
+    if (kind !== 'read') return this.leftMs()
+    return Math.min(this.leftMs(), this.#settings.attemptTimeoutMs * 2 ** Math.max(this.#timeouts - 1, 0))
   }
 
   /** Waits for the token as long as the call has time. The request for it goes on, for other calls. */
@@ -43,6 +48,7 @@ export class Attempts {
     if (!(error instanceof KvorumError) || !error.retryable) throw error
     const { clock, logger } = this.#settings
     const failures = ++this.#failures
+    if (error.code === 'ERR_KV_DEADLINE_EXCEEDED') this.#timeouts++
     const isAboutToken = error.cause instanceof TokenRefused
     const isAtOnce = isAboutToken || error.cause instanceof AskedLearner
     const pause = isAtOnce ? 0 : backoffMs(this.#retry, failures, clock.random())

@@ -78,7 +78,8 @@ export interface ConnectOptions {
   readonly timeoutMs?: number
   /**
    * Timeout for a single attempt of a read or of an exactly-once write, in milliseconds. When it expires, the call is
-   * retried, on another server if there is one. Default: 4000.
+   * retried, on another server if there is one. A read that has timed out twice gets twice as long for each further
+   * attempt. Default: 4000.
    */
   readonly attemptTimeoutMs?: number
   /** Timeout for connecting to one server, in milliseconds. Default: 2000. */

@@ -1,7 +1,9 @@
 import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
-import { connect, KvorumClient, KvorumError, type ConnectOptions } from '@kvorum/client'
+import { connect, KvorumClient, KvorumError, type ConnectOptions, type KvorumErrorCode } from '@kvorum/client'
+import { Attempts } from '#src/attempts.js'
 import { Endpoint } from '#src/endpoint.js'
+import { settingsOf } from '#src/options.js'
 import { FakeServer, until } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
 
@@ -114,4 +116,20 @@ t.test('the signal of a write ends the pause before it is sent again', async t =
   controller.abort(new KvorumError('ERR_KV_LEASE_LOST', 'the lease has expired'))
   t.match(await ended(put), { code: 'ERR_KV_LEASE_LOST', outcome: 'unknown' })
   t.equal(server.count(PUT), 1)
+})
+
+t.test('a read that keeps timing out gets longer attempts, so that a large one can finish', async t => {
+  const clock = new ManualClock()
+  const attempts = new Attempts(settingsOf({ endpoints: '127.0.0.1:1', clock }), { timeoutMs: HOUR_MS })
+  const after = async (code: KvorumErrorCode): Promise<number> => {
+    const paused = attempts.pauseOrThrow(new KvorumError(code, 'failed', { retryable: true }))
+    clock.advance(10_000)
+    await paused
+    return attempts.timeoutMs('read')
+  }
+  t.equal(attempts.timeoutMs('read'), 4_000)
+  t.equal(await after('ERR_KV_DEADLINE_EXCEEDED'), 4_000, 'one server may be hanging')
+  t.equal(await after('ERR_KV_UNAVAILABLE'), 4_000, 'other failures do not count')
+  t.equal(await after('ERR_KV_DEADLINE_EXCEEDED'), 8_000)
+  t.equal(await after('ERR_KV_DEADLINE_EXCEEDED'), 16_000)
 })
