@@ -148,6 +148,8 @@ export const LIMITS = {
 
   /** Milliseconds after which a shard that is followed says how far it is, also where nothing has happened. */
   followMs: 1_000,
+  /** Milliseconds that a page of another node's history may take: it holds a whole revision, however many keys that has. */
+  historyMsMax: 120_000,
   /** Questions of other nodes that wait for one shard; each node has two under way at most. */
   followsPerShardMax: 1_024,
 

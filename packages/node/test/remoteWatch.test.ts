@@ -11,6 +11,7 @@ import { encodeMetaCommand, placedShard, type MetaCommand } from '@kvorum/placem
 import t, { type Test } from 'tap'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { ALL, put, reply } from './requests.js'
+import { revisionOf as revisionOfWrite, write } from './threeShards.js'
 import { isCreated, PLAIN, seen, told, watch } from './watching.js'
 
 /** Watches at nodes that have no replica of a shard that is watched: five nodes, three replicas of each shard. */
@@ -423,3 +424,20 @@ t.test(
     }
   },
 )
+
+t.test('a revision that takes the leader long to read does not stall watches elsewhere', async t => {
+  const cluster = five()
+  const holder = cluster.leaderOf(1)!
+  const outsider = cluster.nodes.find(node => !node.state.groups.has(groupId(1)))!
+  const range = { start: utf8('a'), end: utf8('b') }
+  const asked = Array.from({ length: 200 }, (_, at) => holder.request(put(`a${at}`, '1')))
+  cluster.until(() => asked.every(id => holder.results.has(id)))
+  const deleted = cluster.ask(holder, write({ kind: 'delete', range, prevKv: false }))
+  t.ok(deleted.ok)
+  cluster.run(1_000)
+  // Reading the revision takes longer than any ordinary request may.
+  holder.storeDelay = 1_500
+  watch(outsider, 1, { range, startRevision: revisionOfWrite(deleted) })
+  cluster.until(() => seen(outsider, 1).length > 0, 40_000)
+  t.equal(seen(outsider, 1).length, 200)
+})

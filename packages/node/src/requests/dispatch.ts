@@ -85,7 +85,7 @@ export function receiveForwarded(
   const peer = turn.state.peers.get(from)
   if (peer === undefined || !takeRequest(peer.taken, id)) return
   const anyNode = request.kind === 'hashKv' || (request.kind === 'read' && request.at !== undefined)
-  const timeoutMs = anyNode ? LIMITS.hashMsMax : FORWARDED_TIMEOUT_MS
+  const timeoutMs = anyNode ? LIMITS.hashMsMax : forwardedTimeoutMs(request)
   const due = turn.now + turn.state.options.electionTimeoutMs * 2 + timeoutMs
   const call = openCall(turn, { kind: 'peer', node: from, id }, request, due)
   if (call === null) return
@@ -98,6 +98,9 @@ export function receiveForwarded(
 }
 
 const FORWARDED_TIMEOUT_MS = 5_000
+
+const forwardedTimeoutMs = ({ kind }: ClientRequest): number =>
+  kind === 'history' ? LIMITS.historyMsMax : FORWARDED_TIMEOUT_MS
 
 export function receiveReply(turn: Turn, from: NodeId, id: number, result: ClientResult): void {
   const { calls } = turn.state

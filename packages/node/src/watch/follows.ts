@@ -105,7 +105,10 @@ export function serveHistory(
         else answerCall(later, call, header, body)
       }
     },
-    failed: later => awaitOrRefuse(later, group, call),
+    failed: later => {
+      if (!call.done) awaitOrRefuse(later, group, call)
+    },
+    isOver: () => call.done,
     holdsLayers: false,
   })
 }

@@ -13,7 +13,7 @@ import {
 } from '@kvorum/model'
 import { mergeHistories, type MergedHistory } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
-import { askOwn, type RemoteShard } from './remoteShards.js'
+import { askHistory, type RemoteShard } from './remoteShards.js'
 
 export interface RemoteHistory {
   readonly range: KeyRange
@@ -39,7 +39,7 @@ export function readRemote(
   done: (turn: Turn, page: Result<MergedHistory>) => void,
 ): void {
   const parts = shards
-    .map(({ group, range: own, promised }) => ({ group, promised, range: intersectRanges(own, range) }))
+    .map(shard => ({ shard, range: intersectRanges(shard.range, range) }))
     .filter(part => !isEmptyRange(part.range))
   const bytesMax = Math.ceil(turn.state.options.limits.pageBytesMax / Math.max(1, parts.length))
   const pages: Page[] = []
@@ -50,14 +50,15 @@ export function readRemote(
     done(later, page)
   }
   assert(
-    parts.every(({ promised }) => (promised?.revision ?? 0) >= to),
+    parts.every(({ shard }) => (shard.promised?.revision ?? 0) >= to),
     () => `history up to ${to} is not promised`,
   )
   if (parts.length === 0) end(turn, ok({ events: [], next: to + 1 }))
-  for (const { group, promised, range: own } of parts) {
+  for (const { shard, range: own } of parts) {
+    const { group, promised } = shard
     const index = promised?.index ?? 0
     const request = { kind: 'history', group, range: own, index, from, to, prev, bytesMax } as const
-    askOwn(turn, request, (later, result) => {
+    askHistory(turn, shard, request, (later, result) => {
       const page = pageIn(result)
       if (!page.ok) end(later, page)
       else if (pages.push(page.value) === parts.length) end(later, ok(mergeHistories(pages)))

@@ -145,12 +145,35 @@ function ask(
   })
 }
 
+const usualWaitMs = ({ state }: Turn): Millis => state.options.electionTimeoutMs * 2 + LIMITS.followMs
+
+/**
+ * Asks for a page of history. If that times out while the shard answers all other questions, the page is a large one: it
+ * is asked for again with twice the time.
+ */
+export function askHistory(
+  turn: Turn,
+  shard: RemoteShard,
+  request: ClientRequest,
+  done: (turn: Turn, result: ClientResult) => void,
+  waitMs: Millis = usualWaitMs(turn),
+): void {
+  const askedAt = turn.now
+  const answered = (later: Turn, result: ClientResult): void => {
+    const isSlow = !result.ok && result.error.code === 'timeout' && shard.again <= askedAt
+    if (isSlow && waitMs < LIMITS.historyMsMax && isOnMap(later.state, shard))
+      askHistory(later, shard, request, done, Math.min(2 * waitMs, LIMITS.historyMsMax))
+    else done(later, result)
+  }
+  askOwn(turn, request, answered, waitMs)
+}
+
 export function askOwn(
   turn: Turn,
   request: ClientRequest,
   done: (turn: Turn, result: ClientResult) => void,
+  waitMs: Millis = usualWaitMs(turn),
 ): void {
-  const due = turn.now + turn.state.options.electionTimeoutMs * 2 + LIMITS.followMs
-  const call = openCall(turn, { kind: 'own', done }, request, due)
+  const call = openCall(turn, { kind: 'own', done }, request, turn.now + waitMs)
   if (call !== null) turn.routing.push(call)
 }
