@@ -154,3 +154,26 @@ t.test('every attached key is locked, and goes at the one revision', async t => 
     t.equal(again.changed, false, 'there is nothing left')
   }
 })
+
+/** A shard with `count` keys of the lease, all in the state store. */
+function withAttached(count: number): Shard {
+  const shard = shardOf(OTHER)
+  for (let at = 0; at < count; at++) carryOut(shard, attach(`n${10_000 + at}`), 5 + at)
+  flush(shard)
+  return shard
+}
+
+t.test('the locks on the keys of a lease do not depend on what has been flushed', async t => {
+  for (const count of [65, 66, 129, 130, 200]) {
+    const shard = withAttached(count)
+    carryOut(shard, { kind: 'op', op: put('n10003', leaseId(0n)) }, 5 + count)
+    const unflushed = locksIn(shard)
+    flush(shard)
+    t.strictSame(unflushed, locksIn(shard), `${count} keys`)
+  }
+})
+
+t.test('keys are locked in groups of 64, as on members of earlier releases', async t => {
+  const counts = [64, 65, 127, 128, 129, 191, 192, 200].map(count => locksIn(withAttached(count)).length)
+  t.strictSame(counts, [64, 1, 1, 1, 2, 64, 1, 9])
+})

@@ -94,7 +94,10 @@ const copyOf = ({ start, end }: KeyRange): KeyRange => ({
 /** A transaction that ends a lease locks the keys one by one up to here, and above it everything between them. */
 const LOCKED_KEYS_MAX = 64
 
-/** The locks on all keys of the shard that are attached to the lease. */
+/**
+ * The locks on all keys of the shard that are attached to the lease. They are replicated state, so they must depend on
+ * the keys alone: where a page ends differs between replicas, with what each has flushed.
+ */
 export function* attachedLocks(
   machine: Machine,
   overlay: Overlay,
@@ -104,13 +107,17 @@ export function* attachedLocks(
   const view = commandView(machine, overlay, prefetched)
   const cursor = openAttachments(machine.range, id, machine.applying)
   let locks: KeyRange[] = []
+  let count = 0
   for (;;) {
     const page = yield* nextAttached(view, cursor)
-    if (page === null) return locks
+    if (page === null) return joinedIfMany(locks)
     // Rows of attachments come in the order of their keys.
-    for (const { key } of page) locks.push(pointRange(Buffer.from(key)))
-    const first = locks[0]
-    if (first !== undefined && locks.length > LOCKED_KEYS_MAX)
-      locks = [{ start: first.start, end: locks[locks.length - 1]!.end }]
+    for (const { key } of page) {
+      locks.push(pointRange(Buffer.from(key)))
+      if (++count % LOCKED_KEYS_MAX === 0) locks = joinedIfMany(locks)
+    }
   }
 }
+
+const joinedIfMany = (locks: KeyRange[]): KeyRange[] =>
+  locks.length > LOCKED_KEYS_MAX ? [{ start: locks[0]!.start, end: locks.at(-1)!.end }] : locks
