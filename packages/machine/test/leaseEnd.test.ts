@@ -177,3 +177,12 @@ t.test('keys are locked in groups of 64, as on members of earlier releases', asy
   const counts = [64, 65, 127, 128, 129, 191, 192, 200].map(count => locksIn(withAttached(count)).length)
   t.strictSame(counts, [64, 1, 1, 1, 2, 64, 1, 9])
 })
+
+t.test('finding the locks takes few fetches, because a prepare that is slow is aborted', async t => {
+  const shard = withAttached(1_000)
+  restart(shard)
+  let fetches = 0
+  shard.atFetch = () => void fetches++
+  t.equal(locksIn(shard).length, 41)
+  t.equal(fetches, 1)
+})

@@ -8,6 +8,7 @@ import {
   refuse,
   type Result,
   type Revision,
+  type StoreRow,
   compareBytes,
 } from '@kvorum/model'
 import type { Reader } from '../reads/reader.js'
@@ -26,6 +27,8 @@ import { getRows, scanRows, type View } from '../rows/view.js'
 
 /** Values come with the versions: this many at a time, so that large ones do not fill the memory. */
 const VERSIONS_MAX = 64
+/** Keys without their versions are read this many at a time. */
+const KEYS_MAX = 2_048
 
 /**
  * Walks the keys attached to a lease in the state before the command that is being written, if any: that one
@@ -62,11 +65,7 @@ export function* nextAttached(view: View, cursor: AttachmentCursor): Step<KeyVal
   if (cursor.attached === null) return null
   const page = (yield* scanRows(view, [attachmentScan(cursor.attached)]))[0]!
   cursor.attached = page.next === null ? null : { ...cursor.attached, gte: page.next }
-  const keys = page.rows.map(row => {
-    const key = parseAttachmentKey(row.key)
-    if (key === null) throw new CorruptRecordError(row.key, 'not an attachment')
-    return key
-  })
+  const keys = page.rows.map(attachedKeyOf)
   const rows = yield* getRows(view, keys.map(currentKey))
   const found: KeyValue[] = []
   keys.forEach((key, i) => {
@@ -77,6 +76,21 @@ export function* nextAttached(view: View, cursor: AttachmentCursor): Step<KeyVal
     else if (!view.past()) throw new CorruptRecordError(page.rows[i]!.key, 'attachment without its key')
   })
   return found
+}
+
+/** As `nextAttached`, but much faster: it neither reads the versions nor checks that they exist. */
+export function* nextAttachedKeys(view: View, cursor: AttachmentCursor): Step<Uint8Array[] | null> {
+  if (view.past()) return (yield* nextAttached(view, cursor))?.map(({ key }) => key) ?? null
+  if (cursor.attached === null) return null
+  const page = (yield* scanRows(view, [{ ...attachmentScan(cursor.attached), rowsMax: KEYS_MAX }]))[0]!
+  cursor.attached = page.next === null ? null : { ...cursor.attached, gte: page.next }
+  return page.rows.map(attachedKeyOf)
+}
+
+function attachedKeyOf(row: StoreRow): Uint8Array {
+  const key = parseAttachmentKey(row.key)
+  if (key === null) throw new CorruptRecordError(row.key, 'not an attachment')
+  return key
 }
 
 function* nextChanged(

@@ -10,7 +10,7 @@ import { dropLateRows } from '../state/keepAnswer.js'
 import type { Lease, Machine } from '../state/machine.js'
 import { sessionRow } from '../state/sessionRows.js'
 import { removeSession, type Session } from '../state/sessions.js'
-import { nextAttached, openAttachments } from './attachments.js'
+import { nextAttached, nextAttachedKeys, openAttachments } from './attachments.js'
 
 /**
  * Leases have one home, the shard with the first keys. It has their records, and knows where else keys are attached;
@@ -109,10 +109,10 @@ export function* attachedLocks(
   let locks: KeyRange[] = []
   let count = 0
   for (;;) {
-    const page = yield* nextAttached(view, cursor)
+    const page = yield* nextAttachedKeys(view, cursor)
     if (page === null) return joinedIfMany(locks)
     // Rows of attachments come in the order of their keys.
-    for (const { key } of page) {
+    for (const key of page) {
       locks.push(pointRange(Buffer.from(key)))
       if (++count % LOCKED_KEYS_MAX === 0) locks = joinedIfMany(locks)
     }
