@@ -12,7 +12,7 @@ const FEW_KEYS = 10
 const GROWTH = 4
 const ZERO = Uint8Array.of(0)
 
-/** The keys of a range in their order, a page at a time, all as of one revision; 0: the newest. */
+/** The keys of a range in their order, a page at a time, all as of one revision; 0: the newest. Only the first has a count. */
 export async function* pagesOf(
   connection: Connection,
   { key, range_end }: RequestedRange,
@@ -20,7 +20,13 @@ export async function* pagesOf(
 ): AsyncGenerator<pb.RangeResponse, void, undefined> {
   const isOne = range_end.length === 0
   for (let [from, revision, limit] = [key, asOf, FEW_KEYS]; ;) {
-    const page = await readPage(connection, { key: from, range_end, revision, limit })
+    const page = await readPage(connection, {
+      key: from,
+      range_end,
+      revision,
+      limit,
+      skip_count: from !== key,
+    })
     yield page
     if (!page.more || isOne) return
     revision ||= page.header?.revision ?? 0
@@ -34,7 +40,7 @@ function limitAfter(kvs: readonly pb.KeyValue[]): number {
   return Math.min(PAGE_KEYS_MAX, Math.ceil(kvs.length * Math.min(GROWTH, PAGE_BYTES / bytes)))
 }
 
-type PageRequest = Pick<pb.RangeRequest, 'key' | 'range_end' | 'revision' | 'limit'>
+type PageRequest = Pick<pb.RangeRequest, 'key' | 'range_end' | 'revision' | 'limit' | 'skip_count'>
 
 async function readPage(connection: Connection, request: PageRequest): Promise<pb.RangeResponse> {
   try {

@@ -23,7 +23,8 @@ export function pagesOf(
 ): AsyncGenerator<Entry, void, undefined> {
   checkNames('entries', options)
   const { pageSize = PAGE_DEFAULT, ...others } = options
-  return pagesFrom(fetch, rangeRequest(keys, { ...others, limit: wholeNumber('pageSize', pageSize, 1) }))
+  const first = rangeRequest(keys, { ...others, limit: wholeNumber('pageSize', pageSize, 1) })
+  return pagesFrom(fetch, { skip_count: true, ...first })
 }
 
 const PAGE_DEFAULT = 1_000

@@ -70,6 +70,7 @@ function rangeRequest(input: WireReader, end: number): pb.RangeRequest | null {
     min_create_revision: 0,
     max_create_revision: 0,
     max_age_ms: 0,
+    skip_count: false,
   }
   while (input.at < end) {
     const tag = input.tag()

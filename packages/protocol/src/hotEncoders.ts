@@ -36,6 +36,7 @@ function putRequest(put: Init<pb.PutRequest>): Uint8Array {
 
 function rangeRequest(range: Init<pb.RangeRequest>): Uint8Array {
   const out = new WireWriter(SPARE_BYTES + lengthOf(range.key) + lengthOf(range.range_end))
+  writeFlag(out, 1001, range.skip_count)
   writeCount(out, 1000, range.max_age_ms)
   writeCount(out, 13, range.max_create_revision)
   writeCount(out, 12, range.min_create_revision)

@@ -301,6 +301,7 @@ export interface RangeRequest {
   readonly min_create_revision: number
   readonly max_create_revision: number
   readonly max_age_ms: number
+  readonly skip_count: boolean
 }
 
 export interface RangeResponse {

@@ -55,7 +55,14 @@ async function keysAt(connection: Connection, begun: string): Promise<Candidate[
   const found = new Map<string, Candidate>()
   let from = prefix.length === 0 ? Uint8Array.of(0) : prefix
   for (let page = 0; page < PAGES_MAX && found.size < KEYS_MAX; page++) {
-    const request = { key: from, range_end: end, limit: PAGE_KEYS, keys_only: true, serializable: true }
+    const request = {
+      key: from,
+      range_end: end,
+      limit: PAGE_KEYS,
+      keys_only: true,
+      serializable: true,
+      skip_count: true,
+    }
     const { kvs, more } = await connection.call('etcdserverpb.KV/Range', request)
     const names = kvs.map(({ key }) => upToSlash(toByteText(key), begun.length))
     for (const each of names) if (isShowable(each.text)) found.set(each.text, each)

@@ -62,7 +62,7 @@ async function copyAll(
   let { key } = range
   let [revision, total] = [0, 0]
   for (;;) {
-    const request = { key, range_end: range.range_end, revision, limit: PAGE_KEYS }
+    const request = { key, range_end: range.range_end, revision, limit: PAGE_KEYS, skip_count: total > 0 }
     const page = await source.call('etcdserverpb.KV/Range', request)
     revision ||= page.header?.revision ?? 0
     total ||= page.count

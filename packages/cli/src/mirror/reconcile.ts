@@ -57,6 +57,7 @@ async function* pairsOf(
       range_end: range.range_end,
       revision: at,
       limit: PAGE_KEYS,
+      skip_count: true,
     })
     yield* page.kvs.filter(kv => counts(kv.key))
     if (!page.more) return

@@ -5,7 +5,7 @@ import { askNode } from './forward.js'
 import { gatherRange, isLargeReply, pagesOfWhole } from './gatherRange.js'
 import type { Call, RequestOf, ResponseOf, Unary } from './handler.js'
 import type { LargeRange } from './largeRange.js'
-import { afterPage, fitting, isLast, pagesOf, type PageRead } from './rangePages.js'
+import { afterPage, fitting, fittingUncounted, isLast, pagesOf, type PageRead } from './rangePages.js'
 import { readSessionTag } from './session.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
@@ -27,7 +27,14 @@ export const range: Unary<typeof RANGE> = async (edge, message, call) => {
 }
 
 async function readFrom(edge: Edge, message: Request, call: Call): Promise<Result<Response | LargeRange>> {
-  const answer = await askNode(edge, RANGE, message, call, fitting, null)
+  const answer = await askNode(
+    edge,
+    RANGE,
+    message,
+    call,
+    message.skip_count ? fittingUncounted : fitting,
+    null,
+  )
   if (!answer.ok) return answer
   const { request, header, reply } = answer.value
   const found = reply.kind === 'op' && reply.op.kind === 'range' ? reply.op : null
@@ -35,7 +42,7 @@ async function readFrom(edge: Edge, message: Request, call: Call): Promise<Resul
     return ok(toResponse(responseHeader(edge, header), reply) as Response)
   const { op, pageBytes } = request
   if (pageBytes !== undefined && isPage(found))
-    return readRest(edge, pagesOf({ ...request, op }, pageBytes), header, found, call)
+    return readRest(edge, pagesOf({ ...request, op }, pageBytes, message.skip_count), header, found, call)
   return ok(isLargeReply(found) ? await pagesOfWhole(edge, header, found) : small(edge, header, found))
 }
 

@@ -32,17 +32,21 @@ export interface PageRead {
   readonly pageBytes: number
   /** Pairs of the pages before. */
   readonly before: number
+  /** What lies beyond the range's limit is not counted. Otherwise a client that pages would have it read once per page. */
+  readonly skipsCount?: boolean
 }
 
 /** From the first page on. */
 export const pagesOf = (
   { op, serializable, maxAgeMs }: Pick<PageRead, 'op' | 'serializable' | 'maxAgeMs'>,
   pageBytes: number,
+  skipsCount = false,
 ): PageRead => ({
   op,
   serializable,
   pageBytes,
   before: 0,
+  skipsCount,
   ...(maxAgeMs === undefined ? {} : { maxAgeMs }),
 })
 
@@ -105,15 +109,28 @@ export async function afterPage(
   }
   if (op.limit === 0 || rest.limit > 0)
     return ok({ header, kvs, next: { ...read, op: rest, serializable: true, before } })
-  const uncounted = await ask(
-    edge,
-    plainRead({ ...read, op: { ...rest, countOnly: true }, serializable: true }),
-    call,
-  )
-  if (!uncounted.ok) return uncounted
-  const { count } = uncounted.value.range
-  return ok({ header, kvs, next: { more: count > 0, count: before + count } })
+  const end = await endAfter(edge, { ...read, op: rest, serializable: true, before }, call)
+  return end.ok ? ok({ header, kvs, next: end.value }) : end
 }
+
+/** `rest` is the part of the range that lies beyond its limit. */
+async function endAfter(
+  edge: Reading,
+  rest: PageRead,
+  call: Pick<Call, 'signal'>,
+): Promise<Result<RangeEnd>> {
+  const { op, before, skipsCount = false } = rest
+  const request: ReadRequest = skipsCount
+    ? { ...plainRead({ ...rest, op: { ...op, limit: 1, keysOnly: true } }), pageBytes: ONE_KEY_BYTES }
+    : plainRead({ ...rest, op: { ...op, countOnly: true } })
+  const answer = await ask(edge, request, call)
+  if (!answer.ok) return answer
+  const { count } = answer.value.range
+  return ok({ more: count > 0, count: skipsCount ? before : before + count })
+}
+
+/** A page has one key however small it is. */
+const ONE_KEY_BYTES = 1
 
 const plainRead = ({ op, serializable, maxAgeMs }: PageRead): ReadRequest => ({
   kind: 'read',
@@ -141,6 +158,11 @@ async function ask(
 
 /** Of a range that may be too large for one page: it is answered as a whole where it is not. */
 export const fitting: Adjust = (_, request) =>
+  mayBePaged(request) ? { ...request, pageBytes: LIMITS.answerPageBytes, countsAll: true } : request
+
+/** The same, for a client that does not need the count. */
+export const fittingUncounted: Adjust = (_, request) =>
+  mayBePaged(request) ? { ...request, pageBytes: LIMITS.answerPageBytes } : request
+
+const mayBePaged = (request: ClientRequest): request is ReadRequest =>
   request.kind === 'read' && request.op.kind === 'range' && isPlain(request.op) && !isPoint(request.op.range)
-    ? { ...request, pageBytes: LIMITS.answerPageBytes, countsAll: true }
-    : request

@@ -53,7 +53,7 @@ async function pages(edge: Edge, request: Request, signal: AbortSignal, tell: Te
   const { request: asked } = prepared.value
   if (asked.kind !== 'read' || asked.op.kind !== 'range') return refuse('internal')
   const { op } = asked
-  for (let read = pagesOf({ ...asked, op }, LIMITS.streamPageBytes); ;) {
+  for (let read = pagesOf({ ...asked, op }, LIMITS.streamPageBytes, request.skip_count); ;) {
     const page = await readRangePage(edge, read, { signal })
     if (!page.ok) return page
     const { header, next } = page.value

@@ -24,7 +24,7 @@ const rangeCall = (read: PageReader): AnyUnary => ({
     const { request } = prepared.value
     if (request.kind !== 'read' || request.op.kind !== 'range') return Promise.resolve(refuse('internal'))
     const { op } = request
-    return read(edge, pagesOf({ ...request, op }, PAGE_BYTES), call)
+    return read(edge, pagesOf({ ...request, op }, PAGE_BYTES, true), call)
   },
 })
 
