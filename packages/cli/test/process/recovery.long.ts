@@ -106,6 +106,7 @@ t.test('a copy that was made while the member ran is refused', async t => {
   await refused(t, node, /lacks entries that it had acknowledged.*kvorum member replace/)
   await refused(t, node, /old copy at an earlier start/)
   await load.progress(20, cluster.others(node))
+  await load.close()
 })
 
 t.test('a copy that is started beside the original is refused; the original goes on', async t => {
