@@ -1,5 +1,5 @@
 # Made from deploy/helm/kvorum by `npm run manifests`; change it there.
-# sha256 of both: 77d405aff5a7994cb79652fa011a14674618240315aff899276f2b89de72b57e
+# sha256 of both: adcf1679695fed2dc98bce00093d2c7e7caa93c8ed998084a2f1f755ed8d89b9
 ---
 # Source: kvorum/templates/networkpolicy.yaml
 # Whoever reaches the peer port can pose as a member.

@@ -1,5 +1,5 @@
 # Made from deploy/helm/kvorum by `npm run manifests`; change it there.
-# sha256 of both: 524c374453de6f897e229ee37dc5b52ea6976e5fcb856c1a281c6bab5b66b7e3
+# sha256 of both: 5b61b4a5495c7efd34690a3eb2bc82419c3a7bc0372dd907d94c34985ce736ea
 ---
 # Source: kvorum/templates/networkpolicy.yaml
 # Whoever reaches the peer port can pose as a member.
