@@ -1,4 +1,4 @@
-import { existsSync, writeFileSync } from 'node:fs'
+import { closeSync, existsSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LOST_ENTRIES, REFUSAL_SENTENCES } from '@kvorum/node'
 import { STORE } from '../foundData.js'
@@ -22,8 +22,19 @@ export function rememberRefusal(dataDir: string, reason: string): void {
   if (!WEARING_OFF.has(reason)) return
   try {
     writeFileSync(join(dataDir, STORE, MARK), '', { mode: 0o600, flush: true })
+    syncNow(join(dataDir, STORE))
   } catch {
     // The member stops anyway, and says why.
+  }
+}
+
+/** The mark is only a name, so its directory must be synced, and the process is about to end. */
+function syncNow(directory: string): void {
+  const fd = openSync(directory, 'r')
+  try {
+    fsyncSync(fd)
+  } finally {
+    closeSync(fd)
   }
 }
 
