@@ -23,11 +23,12 @@ export interface SwitchLimits {
 export async function switchOver(move: Move, sides: Pair<Side>, limits: SwitchLimits): Promise<void> {
   const { io } = move
   const run = async (pair: Pair, copier: Copier): Promise<void> => {
-    // Twice, because the first catch-up may take minutes, in which users and alarms can change.
-    for (let round = 0; round < 2; round++) {
-      await checkReady(pair)
-      await catchUp(move, pair, copier, limits.catchUpMs)
-    }
+    await checkReady(pair)
+    const deadline = io.now() + limits.catchUpMs
+    await catchUp(move, pair, copier, deadline)
+    // That may have taken minutes, in which users and alarms can change.
+    await checkReady(pair)
+    await catchUp(move, pair, copier, deadline)
     move.stop.throwIfAborted()
     const fencedAt = io.now()
     await copyTheRest(move, pair, copier, limits.pauseMs).catch((error: unknown) =>
@@ -58,9 +59,9 @@ async function checkReady(pair: Pair): Promise<void> {
     )
 }
 
-async function catchUp(move: Move, pair: Pair, copier: Copier, limitMs: number): Promise<void> {
+async function catchUp(move: Move, pair: Pair, copier: Copier, deadline: number): Promise<void> {
   const { io } = move
-  for (const deadline = io.now() + limitMs; ;) {
+  for (;;) {
     const target = await revisionOf(pair.source)
     const begun = io.now()
     while (move.equalAt < target) {
