@@ -53,6 +53,13 @@ export const fromKeyString = (text: string): Uint8Array => Buffer.from(text, 'la
 /** Bytes of our own, for data that must outlive the network buffer they arrived in. */
 export const copyBytes = (bytes: Uint8Array): Uint8Array => Buffer.from(bytes)
 
+/** A copy that keeps nothing else alive. `copyBytes` is quicker, but shares a block of 8 KiB with other small buffers. */
+export function unpooledCopy(bytes: Uint8Array): Uint8Array {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
+}
+
 /** Native code needs a view of the source first, which takes as long as a loop over this many bytes. */
 const LOOP_BYTES_MAX = 64
 

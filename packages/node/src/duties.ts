@@ -1,5 +1,6 @@
 import { LIMITS, META_GROUP, type Millis, type NodeId } from '@kvorum/model'
 import { clusterVersionOf, compareVersions, downgradeOf, minorOf, withDowngrade } from '@kvorum/placement'
+import { detachOldEntries } from '@kvorum/raft'
 import { proposeMeta } from './calls/metaProposals.js'
 import { isElsewhere, retryElsewhere } from './calls/remotes.js'
 import { isCrowded } from './consensus/beatOutbox.js'
@@ -98,6 +99,7 @@ export function doDuties(turn: Turn): void {
   driveChecks(turn)
   expireStreams(turn)
   keepLogBudget(turn)
+  for (const { raft } of share) if (raft !== null) detachOldEntries(raft, turn.wall)
   notifyProgress(turn)
   driveAuthChanges(turn)
   const meta = state.groups.get(META_GROUP)

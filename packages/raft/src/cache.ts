@@ -1,5 +1,5 @@
-import { entryBytes } from '@kvorum/model'
-import type { Entry, Index } from '@kvorum/model'
+import { entryBytes, unpooledCopy } from '@kvorum/model'
+import type { Entry, Index, Millis } from '@kvorum/model'
 
 /**
  * The newest entries of the log in memory: contiguous, from `first` up to the log's last index. Leaving at the
@@ -11,6 +11,8 @@ export interface EntryCache {
   bytes: number
   head: number
   entries: Entry[]
+  /** Entries below this index have been through `cacheDetach`. */
+  detachedBelow: Index
 }
 
 /** Below this many dead slots, compacting costs more than it frees. */
@@ -19,7 +21,7 @@ const COMPACT_SLOTS_MIN = 256
 export function createCache(entries: readonly Entry[], lastIndex: Index): EntryCache {
   let bytes = 0
   for (const entry of entries) bytes += entryBytes(entry)
-  return { first: lastIndex + 1 - entries.length, bytes, head: 0, entries: [...entries] }
+  return { first: lastIndex + 1 - entries.length, bytes, head: 0, entries: [...entries], detachedBelow: 0 }
 }
 
 export const cacheCount = (cache: EntryCache): number => cache.entries.length - cache.head
@@ -35,6 +37,7 @@ export const cacheAt = (cache: EntryCache, index: Index): Entry | undefined =>
 
 /** Drops `index` and everything after it. */
 export function cacheTruncate(cache: EntryCache, index: Index): void {
+  cache.detachedBelow = Math.min(cache.detachedBelow, index)
   if (index <= cache.first) return cacheReset(cache, index)
   const keep = cache.head + index - cache.first
   for (let at = keep; at < cache.entries.length; at++) cache.bytes -= entryBytes(cache.entries[at] as Entry)
@@ -46,6 +49,7 @@ export function cacheReset(cache: EntryCache, first: Index): void {
   cache.bytes = 0
   cache.head = 0
   cache.entries = []
+  cache.detachedBelow = first
 }
 
 /** Drops everything up to and including `index`. The caller knows that the log goes on at least to there. */
@@ -57,6 +61,23 @@ export function cachePurge(cache: EntryCache, index: Index): void {
 /** Drops the oldest entries up to `limit` while more than `bytesMax` are held. */
 export function cacheShrink(cache: EntryCache, bytesMax: number, limit: Index): void {
   while (cache.bytes > bytesMax && cache.first <= limit && cacheCount(cache) > 0) cacheShift(cache)
+}
+
+/** Few enough that no turn takes long, even with many groups. */
+const DETACHED_AT_ONCE = 128
+
+/**
+ * Copies the data of entries that were proposed before `time`. An entry is a view of a network buffer or of a block of Node's
+ * pool. With few writes between many reads, each would keep one of those alive: a hundred times the bytes that are counted.
+ */
+export function cacheDetach(cache: EntryCache, time: Millis): void {
+  const from = Math.max(cache.detachedBelow, cache.first)
+  for (let index = from; index < from + DETACHED_AT_ONCE; index++) {
+    const entry = cacheAt(cache, index)
+    if (entry === undefined || entry.time >= time) return
+    cache.entries[cache.head + index - cache.first] = { ...entry, data: unpooledCopy(entry.data) }
+    cache.detachedBelow = index + 1
+  }
 }
 
 function cacheShift(cache: EntryCache): void {

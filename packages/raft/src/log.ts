@@ -1,6 +1,6 @@
 import { assert, entryBytes } from '@kvorum/model'
 import type { Entry, EntryKind, Index, Millis, Term } from '@kvorum/model'
-import { cacheAt, cachePush, cachePurge, cacheShrink, cacheTruncate } from './cache.js'
+import { cacheAt, cacheDetach, cachePush, cachePurge, cacheShrink, cacheTruncate } from './cache.js'
 import { decodeConfig } from './config.js'
 import { pushConfig, trimConfigs, truncateConfigs } from './history.js'
 import type { Raft } from './raft.js'
@@ -95,6 +95,13 @@ export function shrinkCache(raft: Raft): void {
   cacheShrink(raft.cache, cacheBytesMax, done)
   cacheShrink(raft.cache, 2 * cacheBytesMax, Math.min(raft.stable, raft.commit))
 }
+
+/** Under heavy load entries leave the cache sooner than this, so they cost no copy. */
+const DETACH_AFTER_MS = 5_000
+
+/** To be called now and then, with the wall clock: see `cacheDetach`. */
+export const detachOldEntries = ({ cache }: Raft, wall: Millis): void =>
+  cacheDetach(cache, wall - DETACH_AFTER_MS)
 
 /** Of the cache, for those who are a little behind a new leader. */
 const SPARE_SHARE = 64

@@ -1,4 +1,11 @@
-import { assert, type KeyValue, type Millis, type Revision, type RevisionEvents } from '@kvorum/model'
+import {
+  assert,
+  unpooledCopy,
+  type KeyValue,
+  type Millis,
+  type Revision,
+  type RevisionEvents,
+} from '@kvorum/model'
 
 /** The last events of a shard, bounded by bytes, so that watchers a little behind need no disk. */
 export interface RecentEvents {
@@ -75,13 +82,11 @@ const copyOf = ({ revision, events }: RevisionEvents): RevisionEvents => ({
   events: events.map(({ kind, kv, prev }) => ({ kind, kv: detached(kv), prev: prev && detached(prev) })),
 })
 
-const detached = (kv: KeyValue): KeyValue => ({ ...kv, key: unpooled(kv.key), value: unpooled(kv.value) })
-
-function unpooled(bytes: Uint8Array): Uint8Array {
-  const copy = Buffer.allocUnsafeSlow(bytes.length)
-  copy.set(bytes)
-  return copy
-}
+const detached = (kv: KeyValue): KeyValue => ({
+  ...kv,
+  key: unpooledCopy(kv.key),
+  value: unpooledCopy(kv.value),
+})
 
 /** The events of `revision` are not kept, and so neither are those before them. */
 export function passOver(recent: RecentEvents, revision: Revision): void {
