@@ -1,12 +1,21 @@
-import { mkdirSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { EngineError } from '@kvorum/storage'
+import { clusterId, incarnation, nodeId } from '@kvorum/model'
+import {
+  createStore,
+  DiskError,
+  EngineError,
+  FileDisk,
+  glanceAtLog,
+  RESERVE_FILE,
+  type DiskOp,
+} from '@kvorum/storage'
 import { ClientRoom } from '#src/node/clientRoom.js'
 import { DiskRoom } from '#src/node/diskRoom.js'
 import { COPIES, freeBytesOf, roomNeedsOf, type FileSystem } from '#src/node/roomNeeds.js'
-import { openWithReserve } from '#src/node/startRoom.js'
+import { openLogWithReserve, openWithReserve } from '#src/node/startRoom.js'
 import { statePlaces } from '#src/node/stateStore.js'
 import { StoreReserve, storeReserveOf } from '#src/node/storeReserve.js'
 
@@ -92,6 +101,30 @@ t.test('the reserve of the store has the room of its log, and a start may have i
   t.equal(await openWithReserve(reserves, open), 'open')
   t.equal(await sizeAfter(new StoreReserve(store, 8 * MiB), 100), MiB, 'made again')
   await t.rejects(openWithReserve([], () => Promise.reject(new EngineError('io', 'no room'))))
+})
+
+t.test('the log is recovered on a full disk that cannot overwrite in place', async t => {
+  const directory = t.testdir()
+  const reserve = join(directory, RESERVE_FILE)
+  const options = { reserveBytes: MiB }
+  const identity = { clusterId: clusterId(1n), nodeId: nodeId(1n), incarnation: incarnation(1n) }
+  const written = await createStore(new FileDisk(directory), identity, options)
+  await written.append({ boot: { incarnation: identity.incarnation, boot: 7, nonce: 1n } })
+  await written.close()
+
+  class FullDisk extends FileDisk {
+    override run(ops: readonly DiskOp[]): Promise<void> {
+      const write = ops.find(op => op.kind === 'write')
+      if (write === undefined || (!existsSync(reserve) && !write.file.startsWith(RESERVE_FILE)))
+        return super.run(ops)
+      return Promise.reject(new DiskError('ENOSPC', -28, 'write', write.file))
+    }
+  }
+  const disk = new FullDisk(directory)
+  t.teardown(() => disk.close())
+  const glance = await glanceAtLog(disk, options)
+  await t.rejects(openLogWithReserve([], disk, options, glance), { code: 'ENOSPC' })
+  t.match(await openLogWithReserve([reserve], disk, options, glance), { recovered: { boot: { boot: 7 } } })
 })
 
 t.test('a reserve that cannot be had is no failure', async t => {

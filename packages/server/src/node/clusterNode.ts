@@ -29,7 +29,6 @@ import {
   createStore,
   glanceAtLog,
   levelIn,
-  openLog,
   type LogStore,
   type OpenedLog,
   type Recovered,
@@ -56,7 +55,7 @@ import { lacksLastStart, OLDER_LOG, type RecoveredLog } from './olderLog.js'
 import { findPlace, type Place } from './place.js'
 import { roomNeedsOf, roomOf, type FileSystem } from './roomNeeds.js'
 import { scrub } from './scrubbing.js'
-import { appendWithReserve, writeWithReserve } from './startRoom.js'
+import { appendWithReserve, openLogWithReserve, writeWithReserve } from './startRoom.js'
 import { openState, refuseIfInUse, statePlaces, tidyWhenWhole, type StatePlaces } from './stateStore.js'
 import { hasLostEnd, LOST_END } from './storedPositions.js'
 import { storePort } from './storePort.js'
@@ -137,7 +136,7 @@ async function createWith(
   await tendStrays(places.log, setup.logger)
   const logDisk = new FileDisk(places.log)
   held.push(logDisk)
-  const first = { disk: logDisk, opened: await openLog(logDisk, null, known, glance) }
+  const first = { disk: logDisk, opened: await openLogWithReserve(places.reserves, logDisk, known, glance) }
   const { disk, opened } = await mended(first, known, {
     directory: places.log,
     engine,

@@ -1,5 +1,14 @@
 import { unlink } from 'node:fs/promises'
-import { EngineError, type LogStore, type Written } from '@kvorum/storage'
+import {
+  EngineError,
+  openLog,
+  type Disk,
+  type Glance,
+  type LogStore,
+  type OpenedLog,
+  type RecoverOptions,
+  type Written,
+} from '@kvorum/storage'
 
 /**
  * A start on a full disk. The state store writes a new table before it drops what the table is made of, and the log counts
@@ -20,18 +29,26 @@ export async function openWithReserve<Store>(
 }
 
 /** Writes a small file; once more without the files in reserve, if the disk is full. */
-export async function writeWithReserve(
+export async function writeWithReserve<Outcome>(
   reserves: readonly string[],
-  write: () => Promise<void>,
-): Promise<void> {
+  write: () => Promise<Outcome>,
+): Promise<Outcome> {
   try {
-    await write()
+    return await write()
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if ((code !== 'ENOSPC' && code !== 'EDQUOT') || !(await giveUp(reserves))) throw error
-    await write()
+    return write()
   }
 }
+
+/** Recovery writes the last batch again in its place. A copy-on-write file system, such as Btrfs or ZFS, needs room for that. */
+export const openLogWithReserve = (
+  reserves: readonly string[],
+  disk: Disk,
+  options: RecoverOptions,
+  glance: Glance,
+): Promise<OpenedLog> => writeWithReserve(reserves, () => openLog(disk, null, options, glance))
 
 /** Whether there was any. */
 async function giveUp(reserves: readonly string[]): Promise<boolean> {
