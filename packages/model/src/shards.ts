@@ -99,6 +99,7 @@ export type BalanceReason =
   | 'replicasUneven'
   | 'bytesUneven'
   | 'leadersUneven'
+  | 'requestsUneven'
   | 'toBeMerged'
 
 /** One thing to do. A move with both ends replaces a replica; with one, the shard gains or loses one. */

@@ -259,7 +259,7 @@ function takeParcel(it: Turn, from: NodeId, parcel: Parcel): void {
       // Whoever runs the node takes them before they come here.
       return
     case 'loads':
-      receiveLoads(it, parcel.loads)
+      receiveLoads(it, from, parcel.loads)
       return
     case 'request':
       receiveForwarded(it, from, parcel.id, parcel.group, parcel.request)

@@ -4,7 +4,7 @@ import { versionCharge } from '@kvorum/machine'
 import { DEFAULT_BALANCE, type BalanceOptions } from '@kvorum/node'
 import { shardPlanOf } from '#src/shards/shardsView.js'
 import { splitBytesOf } from '#src/shards/splitView.js'
-import { shardMapProblem, type MetaState } from '@kvorum/placement'
+import { shardMapProblem, wantedNodes, type MetaState } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put } from './requests.js'
 import { revisionOf, threeShards } from './threeShards.js'
@@ -140,3 +140,53 @@ t.test(
     t.strictSame(startsIn(cluster), ['', 'h', 'p'])
   },
 )
+
+t.test('busy shards that one member leads are spread over the members', async t => {
+  const starts = ['', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j']
+  const ranges = starts.map((start, at) => ({
+    start: utf8(start),
+    end: at + 1 < starts.length ? utf8(starts[at + 1]!) : null,
+  }))
+  const cluster = new MiniCluster({
+    nodes: 5,
+    replicas: 3,
+    balance: { ...balance, splitBytes: 1e9 },
+    ranges,
+    oracle: true,
+  })
+  const groups = starts.map((_, at) => at + 1)
+  cluster.until(() => [0, ...groups].every(group => cluster.leaderOf(group) !== undefined))
+  cluster.run(2_000)
+  const ledBy = (node: MiniNode): number[] => groups.filter(group => cluster.leaderOf(group) === node)
+  const busy = cluster.nodes
+    .map(ledBy)
+    .find(led => led.length >= 2)!
+    .slice(0, 2)
+  const ids: [MiniNode, number][] = []
+  const load = (rounds: number): void => {
+    for (let round = 0; round < rounds; round++) {
+      // One key each, so neither can be split.
+      for (const group of busy) {
+        const node = cluster.nodes[round % 5]!
+        ids.push([node, node.request(put(`${starts[group - 1]}0`, 'v'))])
+      }
+      cluster.run(4)
+    }
+  }
+  const places = (): string[][] =>
+    busy.map(group => wantedNodes(metaOf(cluster.nodes[0]!), groupId(group)).map(String))
+  load(1_000)
+  const spread = places()
+  const leaders = busy.map(group => cluster.leaderOf(group)!.id)
+  t.not(leaders[0], leaders[1])
+  t.equal(new Set(spread.flat()).size, 5, 'every member carries a part of the load')
+  load(400)
+  t.same(places(), spread, 'the replicas stay')
+  t.same(
+    busy.map(group => cluster.leaderOf(group)!.id),
+    leaders,
+    'so do the leaders',
+  )
+  cluster.run(500)
+  t.equal(ids.filter(([node, id]) => node.results.get(id)?.ok !== true).length, 0, 'no write failed')
+})

@@ -152,6 +152,7 @@ const drawn: fc.Arbitrary<Drawn> = fc
         seed: fc.nat(),
         size: fc.integer({ min: 1, max: 5 }),
         bytes: fc.nat(1_000),
+        weight: fc.constantFrom(0, 0, 0, 1, 2, 4, 16),
         leader: fc.nat(4),
       }),
       { minLength: 1, maxLength: 12 },
@@ -173,12 +174,12 @@ const drawn: fc.Arbitrary<Drawn> = fc
           missingMs: state === 'missing' ? 5 : state === 'dead' ? 400_000 : 0,
         }),
       ),
-      shards: shards.map(({ seed, size, bytes, leader }, at) => {
+      shards: shards.map(({ seed, size, bytes, weight, leader }, at) => {
         const on = Array.from(
           { length: Math.min(size, nodes.length) },
           (_, place) => 1 + ((seed + place) % nodes.length),
         )
-        return shard(at + 1, on, { bytes, leader: id(on[leader % on.length]!) })
+        return shard(at + 1, on, { bytes, weight, leader: id(on[leader % on.length]!) })
       }),
     },
   }))

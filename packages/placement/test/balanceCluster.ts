@@ -38,6 +38,7 @@ export const shard = (group: number, on: number[], facts: Partial<BalanceShard> 
   led: true,
   held: false,
   bytes: 0,
+  weight: 0,
   ...facts,
 })
 const moves = (steps: readonly BalanceStep[]): string[] =>

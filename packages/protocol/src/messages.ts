@@ -75,6 +75,7 @@ export const ShardStepReason = {
   ZONES_UNEVEN: 11,
   BYTES_FEW: 12,
   TO_BE_MERGED: 13,
+  REQUESTS_UNEVEN: 14,
 } as const
 
 export type AuthEnableRequest = Readonly<Record<never, never>>

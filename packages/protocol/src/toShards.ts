@@ -48,6 +48,7 @@ const REASONS: Readonly<Record<ShardStep['reason'], number>> = {
   replicasUneven: ShardStepReason.REPLICAS_UNEVEN,
   bytesUneven: ShardStepReason.BYTES_UNEVEN,
   leadersUneven: ShardStepReason.LEADERS_UNEVEN,
+  requestsUneven: ShardStepReason.REQUESTS_UNEVEN,
   bytesFew: ShardStepReason.BYTES_FEW,
   toBeMerged: ShardStepReason.TO_BE_MERGED,
   bytesMany: ShardStepReason.BYTES_MANY,

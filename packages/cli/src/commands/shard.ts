@@ -165,6 +165,7 @@ const REASONS: ReadonlyMap<number, string> = new Map([
   [R.LEADERS_UNEVEN, 'the member leads more shards than others'],
   [R.BYTES_MANY, 'it is larger than --shard-split-size'],
   [R.BYTES_FEW, 'together they are smaller than --shard-merge-size'],
+  [R.REQUESTS_UNEVEN, 'it is busy, and its member gets far more requests than another'],
   [R.TO_BE_MERGED, 'it is to be merged with the shard before it'],
   [R.REQUESTS_MANY, 'it gets far more requests than others'],
 ])

@@ -75,7 +75,12 @@ export function planOf(
   return merge === null ? steps : [merge, ...steps.filter(({ kind }) => kind === 'transfer')]
 }
 
-const CAN_WAIT: ReadonlySet<ShardStep['reason']> = new Set(['replicasUneven', 'bytesUneven', 'leadersUneven'])
+const CAN_WAIT: ReadonlySet<ShardStep['reason']> = new Set([
+  'replicasUneven',
+  'requestsUneven',
+  'bytesUneven',
+  'leadersUneven',
+])
 
 /** Whether what the node holds has somewhere else to go. */
 export function mayDrain(state: NodeState, meta: MetaState, now: Millis, node: NodeId): boolean {
@@ -159,6 +164,7 @@ function clusterOf(state: NodeState, meta: MetaState, now: Millis): BalanceClust
       led: isLed(state, group),
       held: isHeld(meta, group, leader),
       bytes: state.groups.get(group)?.machine.shard?.logicalBytes ?? state.loads.told.get(group)?.bytes ?? 0,
+      weight: state.loads.told.get(group)?.weight.units ?? 0,
     }
   })
   return { nodes, shards }

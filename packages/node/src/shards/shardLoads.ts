@@ -1,5 +1,15 @@
-import { compareBytes, LIMITS, type GroupId, type Millis, type ShardLoad } from '@kvorum/model'
-import { heatsAfter, middleOf, pointsOf, type Heats, type MetaState } from '@kvorum/placement'
+import { compareBytes, LIMITS, type GroupId, type Millis, type NodeId, type ShardLoad } from '@kvorum/model'
+import {
+  heatsAfter,
+  middleOf,
+  NO_WEIGHT,
+  pointsOf,
+  weightAfter,
+  type Heats,
+  type MetaState,
+  type Weight,
+} from '@kvorum/placement'
+import { isReadElsewhere, noteRemote } from '../calls/remotes.js'
 import { leads } from '../state/membership.js'
 import { sendTo, type Group, type Turn } from '../state/state.js'
 import type { BalanceOptions } from '../state/types.js'
@@ -23,6 +33,7 @@ export interface ToldLoad extends ShardLoad {
   readonly at: Millis
   /** Since when it has had this epoch and few requests. */
   readonly quietSince: Millis
+  readonly weight: Weight
 }
 
 export const createShardLoads = (): ShardLoads => ({
@@ -53,7 +64,7 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
   loads.due = now + balance.tellLoadsMs
   forget(turn, meta, balance.tellLoadsMs * STALE_AFTER)
   const own = [...state.groups.values()].flatMap(group => loadOf(turn, group, bytesMax, balance))
-  receiveLoads(turn, own)
+  receiveLoads(turn, state.options.self, own)
   if (own.length > 0)
     for (const [node, peer] of state.peers)
       if (peer.connected && peer.trusted) sendTo(turn, node, { kind: 'loads', loads: own })
@@ -61,15 +72,21 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
   loads.heats = heatsAfter(loads.heats, shards, now, balance.busyRequests)
 }
 
-export function receiveLoads({ state, now }: Turn, loads: readonly ShardLoad[]): void {
+export function receiveLoads({ state, now }: Turn, leader: NodeId, loads: readonly ShardLoad[]): void {
+  const { told } = state.loads
   // Until the next look: shards that are on no map are forgotten.
-  if (state.loads.told.size > LIMITS.shardsMax) return
-  const quietRequests = (state.options.balance?.busyRequests ?? 0) * QUIET_SHARE
+  if (told.size > LIMITS.shardsMax) return
+  const { busyRequests = 0, hotForMs = Infinity } = state.options.balance ?? {}
   for (const load of loads) {
-    const before = state.loads.told.get(load.group)
+    const { group, epoch, requests } = load
+    const known = told.get(group)
+    const before = known?.epoch === epoch ? known : undefined
     const quietSince =
-      before?.epoch === load.epoch && load.requests <= quietRequests ? before.quietSince : now
-    state.loads.told.set(load.group, { ...load, at: now, quietSince })
+      before !== undefined && requests <= busyRequests * QUIET_SHARE ? before.quietSince : now
+    const weight = weightAfter(before?.weight ?? NO_WEIGHT, requests / busyRequests, now, hotForMs)
+    told.set(group, { ...load, at: now, quietSince, weight })
+    // Otherwise the balancer would know the leader only of shards that its own node has sent a request to.
+    if (leader !== state.options.self && isReadElsewhere(state, group)) noteRemote(state, group, leader, true)
   }
 }
 

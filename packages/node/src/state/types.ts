@@ -259,9 +259,9 @@ export interface BalanceOptions {
   readonly mergeBytes: number
   /** Where shards are split: how often the leader of a shard tells the others what it carries. */
   readonly tellLoadsMs: Millis
-  /** Requests between two such reports below which no shard is split for having many of them... */
+  /** Requests between two such reports below which no shard is split or moved for having many of them... */
   readonly busyRequests: number
-  /** ...and how long a shard must have had far more of them than the others. */
+  /** ...and how long a shard must have had them. */
   readonly hotForMs: Millis
 }
 

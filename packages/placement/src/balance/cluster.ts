@@ -42,6 +42,8 @@ export interface BalanceShard {
   readonly held: boolean
   /** Bytes of one replica, as far as known; 0: unknown. */
   readonly bytes: number
+  /** How busy it is, in the units of weight.ts; 0: it is not, or that is not known. */
+  readonly weight: number
 }
 
 export interface BalancePolicy {

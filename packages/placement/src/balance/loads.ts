@@ -7,7 +7,11 @@ export interface NodeLoad {
   readonly node: BalanceNode
   replicas: number
   bytes: number
+  /** Of the shards that it has a replica of. */
+  weight: number
   leaders: number
+  /** Of the shards that it leads. */
+  ledWeight: number
 }
 
 export type Loads = ReadonlyMap<NodeId, NodeLoad>
@@ -15,16 +19,19 @@ export type Loads = ReadonlyMap<NodeId, NodeLoad>
 export function loadsOf({ nodes, shards }: BalanceCluster): Loads {
   const loads = new Map<NodeId, NodeLoad>()
   for (const node of [...nodes].sort((a, b) => (a.node < b.node ? -1 : 1)))
-    loads.set(node.node, { node, replicas: 0, bytes: 0, leaders: 0 })
-  for (const { replicas, bytes, leader } of shards) {
+    loads.set(node.node, { node, replicas: 0, bytes: 0, weight: 0, leaders: 0, ledWeight: 0 })
+  for (const { replicas, bytes, weight, leader } of shards) {
     for (const node of replicas) {
       const load = loads.get(node)
       if (load === undefined) continue
       load.replicas++
       load.bytes += bytes
+      load.weight += weight
     }
     const leading = leader === null ? undefined : loads.get(leader)
-    if (leading !== undefined) leading.leaders++
+    if (leading === undefined) continue
+    leading.leaders++
+    leading.ledWeight += weight
   }
   return loads
 }

@@ -218,7 +218,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     id: 'M65',
     title: 'evening out does not look at zones',
-    file: 'placement/dist/balance/evening.js',
+    file: 'placement/dist/balance/handovers.js',
     text: 'if (crowdIn(to.node.zone, zones) > crowd)',
     replacement: 'if (false)',
     profile: 'moves',

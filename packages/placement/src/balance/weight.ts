@@ -1,0 +1,27 @@
+import type { Millis } from '@kvorum/model'
+
+/**
+ * How busy a shard is, for the balancer. It is coarse and slow to change on purpose: replicas must not follow every
+ * burst of requests.
+ */
+export interface Weight {
+  /** 0 for a shard that is not busy; otherwise 1, 2, 4, ... times the requests from which one is. */
+  readonly units: number
+  /** Since when the reports have not matched `units`; null: the last one did. */
+  readonly offSince: Millis | null
+}
+
+export const NO_WEIGHT: Weight = { units: 0, offSince: null }
+
+/** `busy` is the latest report, as a multiple of the requests from which a shard is busy. */
+export function weightAfter(weight: Weight, busy: number, now: Millis, steadyMs: Millis): Weight {
+  const { units } = weight
+  if (matches(units, busy)) return { units, offSince: null }
+  const offSince = weight.offSince ?? now
+  if (now - offSince < steadyMs) return { units, offSince }
+  return { units: busy < 1 ? 0 : 2 ** Math.floor(Math.log2(busy)), offSince: null }
+}
+
+/** The ranges overlap, so that a load on the border of two keeps the weight that it has. */
+const matches = (units: number, busy: number): boolean =>
+  units === 0 ? busy < 1 : busy >= 0.75 * units && busy < 2.5 * units
