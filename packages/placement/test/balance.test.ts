@@ -217,6 +217,35 @@ t.test('whatever the cluster: it converges, and never does what it must not', as
   t.pass('300 clusters')
 })
 
+t.test('a node is said to be drainable exactly if the balancer empties it', async t => {
+  fc.assert(
+    fc.property(drawn, ({ cluster, policy: drawnPolicy }) => {
+      // Where nodes are full, the outcome depends on the order of the moves.
+      const by = { ...drawnPolicy, shardsPerNodeMax: 100, steadyAfterMs: 0, transfersMax: 0 }
+      const nodes = cluster.nodes.map(each => (each.node === id(1) ? { ...each, draining: true } : each))
+      const { shards } = converge({ cluster: { ...cluster, nodes }, policy: by }, () => undefined)
+      return canDrain(cluster, by, id(1)) === shards.every(({ replicas }) => !replicas.includes(id(1)))
+    }),
+    { numRuns: 300, seed: 18 },
+  )
+  t.pass('300 clusters')
+})
+
+t.test('finding that out takes a few looks at each node for each shard', async t => {
+  let looks = 0
+  const watched = (at: number): BalanceNode => ({
+    ...node(at),
+    get presentMs() {
+      looks++
+      return 60_000
+    },
+  })
+  const nodes = [1, 2, 3, 4, 5].map(watched)
+  const shards = Array.from({ length: 500 }, (_, at) => shard(at + 1, [1, 2, 3]))
+  t.ok(canDrain({ nodes, shards }, { ...policy, shardsPerNodeMax: 500 }, id(1)))
+  t.ok(looks < 10 * nodes.length * shards.length, `${looks} looks`)
+})
+
 t.test('healthy nodes end up even, and empty ones are filled', async t => {
   const healthy = fc.record({
     nodes: fc.integer({ min: 3, max: 8 }),

@@ -1,4 +1,4 @@
-import type { GroupId, Millis, NodeId } from '@kvorum/model'
+import type { BalanceStep, GroupId, Millis, NodeId } from '@kvorum/model'
 
 export type { BalanceReason, BalanceStep } from '@kvorum/model'
 
@@ -68,4 +68,17 @@ export function replicasAfter(
 ): NodeId[] {
   const left = replicas.filter(node => node !== from)
   return (to === null || left.includes(to) ? left : [...left, to]).sort((a, b) => (a < b ? -1 : 1))
+}
+
+/** A moving shard is counted where it will be. */
+export const shardDuring = (shard: BalanceShard, step: BalanceStep): BalanceShard =>
+  step.kind === 'transfer'
+    ? { ...shard, leader: step.to }
+    : { ...shard, replicas: replicasAfter(shard.replicas, step), settled: false }
+
+/** A leader that goes is followed by whoever is there. */
+export function shardAfter(shard: BalanceShard, step: BalanceStep): BalanceShard {
+  const next = shardDuring(shard, step)
+  const stays = next.leader !== null && next.replicas.includes(next.leader)
+  return { ...next, settled: true, leader: stays ? next.leader : (next.replicas[0] ?? null) }
 }

@@ -1,5 +1,6 @@
 export * from './cluster.js'
 export * from './initial.js'
-export { afterStep, canDrain, planBalance, planLeaders } from './plan.js'
+export { canDrain } from './canDrain.js'
+export { afterStep, planBalance, planLeaders } from './plan.js'
 export { planMerge } from './planMerge.js'
 export * from './weight.js'

@@ -20,20 +20,23 @@ export function loadsOf({ nodes, shards }: BalanceCluster): Loads {
   const loads = new Map<NodeId, NodeLoad>()
   for (const node of [...nodes].sort((a, b) => (a.node < b.node ? -1 : 1)))
     loads.set(node.node, { node, replicas: 0, bytes: 0, weight: 0, leaders: 0, ledWeight: 0 })
-  for (const { replicas, bytes, weight, leader } of shards) {
-    for (const node of replicas) {
-      const load = loads.get(node)
-      if (load === undefined) continue
-      load.replicas++
-      load.bytes += bytes
-      load.weight += weight
-    }
-    const leading = leader === null ? undefined : loads.get(leader)
-    if (leading === undefined) continue
-    leading.leaders++
-    leading.ledWeight += weight
-  }
+  for (const shard of shards) carry(loads, shard, 1)
   return loads
+}
+
+/** Adds a shard to the loads of its nodes, or takes it off. */
+export function carry(loads: Loads, { replicas, bytes, weight, leader }: BalanceShard, sign: 1 | -1): void {
+  for (const node of replicas) {
+    const load = loads.get(node)
+    if (load === undefined) continue
+    load.replicas += sign
+    load.bytes += sign * bytes
+    load.weight += sign * weight
+  }
+  const leading = leader === null ? undefined : loads.get(leader)
+  if (leading === undefined) return
+  leading.leaders += sign
+  leading.ledWeight += sign * weight
 }
 
 export const isPresent = ({ presentMs }: BalanceNode): boolean => presentMs !== null

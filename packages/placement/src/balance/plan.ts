@@ -1,9 +1,8 @@
-import type { NodeId } from '@kvorum/model'
 import {
-  replicasAfter,
+  shardAfter,
+  shardDuring,
   type BalanceCluster,
   type BalancePolicy,
-  type BalanceShard,
   type BalanceStep,
 } from './cluster.js'
 import { evenLeaders, evenReplicas } from './evening.js'
@@ -61,49 +60,15 @@ export function planLeaders(cluster: BalanceCluster, policy: BalancePolicy): Bal
   return steps
 }
 
-/** The cluster while the step is being made: a moving shard is counted where it will be. */
-function planned(cluster: BalanceCluster, step: BalanceStep): BalanceCluster {
-  const change = (shard: BalanceShard): BalanceShard =>
-    step.kind === 'transfer'
-      ? { ...shard, leader: step.to }
-      : { ...shard, replicas: replicasAfter(shard.replicas, step), settled: false }
-  return {
-    ...cluster,
-    shards: cluster.shards.map(shard => (shard.group === step.group ? change(shard) : shard)),
-  }
-}
+/** The cluster while the step is being made. */
+const planned = (cluster: BalanceCluster, step: BalanceStep): BalanceCluster =>
+  changed(cluster, step, shardDuring)
 
-/** The cluster when the step has been made. A leader that goes is followed by whoever is there. */
-export function afterStep(cluster: BalanceCluster, step: BalanceStep): BalanceCluster {
-  const next = planned(cluster, step)
-  const shards = next.shards.map(shard => {
-    if (shard.group !== step.group) return shard
-    const stays = shard.leader !== null && shard.replicas.includes(shard.leader)
-    return { ...shard, settled: true, leader: stays ? shard.leader : (shard.replicas[0] ?? null) }
-  })
-  return { ...next, shards }
-}
+/** The cluster when the step has been made. */
+export const afterStep = (cluster: BalanceCluster, step: BalanceStep): BalanceCluster =>
+  changed(cluster, step, shardAfter)
 
-/** Steps after which a plan that does not end would have been noticed: every replica may move some times. */
-const STEPS_PER_REPLICA = 8
-
-/**
- * Whether a node can be emptied: every replica it holds finds another place, as the others are now. What is missing
- * for a moment is taken for missing, and what moves for having moved.
- */
-export function canDrain(cluster: BalanceCluster, policy: BalancePolicy, leaving: NodeId): boolean {
-  let now: BalanceCluster = {
-    nodes: cluster.nodes.map(node => (node.node === leaving ? { ...node, draining: true } : node)),
-    shards: cluster.shards.map(shard => ({ ...shard, settled: true })),
-  }
-  const holds = (): boolean => now.shards.some(({ replicas }) => replicas.includes(leaving))
-  const eager = { ...policy, movesMax: Math.max(1, policy.movesMax), transfersMax: 0, steadyAfterMs: 0 }
-  const most = STEPS_PER_REPLICA * (1 + now.shards.reduce((sum, { replicas }) => sum + replicas.length, 0))
-  for (let made = 0; made < most && holds();) {
-    const steps = planBalance(now, eager)
-    if (steps.length === 0) return false
-    for (const step of steps) now = afterStep(now, step)
-    made += steps.length
-  }
-  return !holds()
+function changed(cluster: BalanceCluster, step: BalanceStep, change: typeof shardAfter): BalanceCluster {
+  const shards = cluster.shards.map(shard => (shard.group === step.group ? change(shard, step) : shard))
+  return { ...cluster, shards }
 }
