@@ -123,6 +123,7 @@ export class Cluster {
       noted: ({ text, facts }) => {
         if (text === LOG_MENDED) this.coverage.mark(text)
         if (text.startsWith(MISSED_MERGE)) this.faults.mark('missed merge')
+        if (facts['reason'] === 'requestsUneven') this.faults.mark('busy shard spread')
         if (text === SPLIT_BY_ITSELF) this.coverage.mark(`split by itself: ${String(facts['reason'])}`)
       },
       ended: node => {

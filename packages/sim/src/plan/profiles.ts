@@ -2,6 +2,7 @@ import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
 import { withFewReplicas } from './fewReplicas.js'
+import { withHotShards } from './hotShards.js'
 import {
   withBrokenClocks,
   withBrokenDisks,
@@ -78,6 +79,7 @@ export type ProfileName =
   | 'shardUsers'
   | 'shardQuota'
   | 'crowds'
+  | 'hotShards'
   | 'fewReplicas'
   | 'stalls'
   | 'overload'
@@ -357,6 +359,8 @@ export function applyProfile(
       return sharded(withQuota)
     case 'crowds':
       return sharded(withCrowds, ['swarm', 'powerLoss', 'shards', 'moves', 'merges', 'fewReplicas'])
+    case 'hotShards':
+      return sharded(withHotShards, ['shards', 'moves', 'moves', 'shardClocks'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'pairMerges':
@@ -552,4 +556,5 @@ export const PROFILES: readonly ProfileName[] = [
   'shardUsers',
   'shardQuota',
   'crowds',
+  'hotShards',
 ]
