@@ -24,6 +24,7 @@ export {
   type OverlaySnapshot,
 } from './rows/overlay.js'
 export { GROUP_ROW_KINDS, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
+export { sortInSteps } from './rows/sortInSteps.js'
 export { runStep, type Step } from './rows/step.js'
 export type { Prefetched } from './rows/view.js'
 
@@ -43,7 +44,7 @@ export { hashKv, type KvHash } from './reads/hash.js'
 export { type History, type HistoryLimits, type HistoryOptions, readHistory } from './reads/history.js'
 export { measureShard, type Measured } from './reads/measure.js'
 export { joinEvents, type MergedHistory, mergeHistories } from './reads/mergeHistories.js'
-export { mergePages, mergeRanges, partOfRange } from './reads/mergeRanges.js'
+export { mergePages, mergeRanges, mergeRangesInSteps, partOfRange } from './reads/mergeRanges.js'
 export { readNow, readStored } from './reads/readNow.js'
 export { readPage, readRange, type ReadReply } from './reads/read.js'
 export { createReader, type Reader } from './reads/reader.js'

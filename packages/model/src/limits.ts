@@ -122,6 +122,8 @@ export const LIMITS = {
   /** Rows and bytes of one page of a state store scan; a step of a long command works on one page. */
   pageRowsMax: 128,
   pageBytesMax: 256 * KiB,
+  /** Items that one step sorts. A long list in one piece would keep the node from its heartbeats. */
+  sortStepItems: 2_048,
   /**
    * A command that writes more rows or bytes than this is long: it leaves memory before it is complete, and nobody
    * sees any of it before a second entry of the log publishes it. Part of the replicated behaviour: the same on all

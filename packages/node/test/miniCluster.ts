@@ -199,6 +199,8 @@ export class MiniNode {
   readonly rows = new Map<string, StoreRow>()
   /** How many rows its scans have returned, by the first byte of their keys. */
   readonly rowsScanned = new Map<number, number>()
+  /** Fetches of nothing: long work has let other work have its turn. */
+  pauses = 0
   state: NodeState
   up = true
   /** Why it ended itself. */
@@ -473,6 +475,7 @@ export class MiniNode {
   }
 
   #fetch(need: StoreNeed): StoreAnswer {
+    if (need.gets.length + need.scans.length === 0) this.pauses++
     return {
       values: need.gets.map(key => this.rows.get(toKeyString(key))?.value ?? null),
       pages: need.scans.map(scan => this.#scan(scan)),

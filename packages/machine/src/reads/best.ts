@@ -1,4 +1,6 @@
 import { compareBytes, type KeyValue, type RangeOp, type SortTarget } from '@kvorum/model'
+import { sortInSteps } from '../rows/sortInSteps.js'
+import type { Step } from '../rows/step.js'
 
 export type KeyValueOrder = (a: KeyValue, b: KeyValue) => number
 
@@ -32,7 +34,8 @@ export function offer(best: Best, kv: KeyValue): KeyValue | null {
   const { heap, order } = best
   if (heap.length < best.max) {
     heap.push(kv)
-    siftUp(heap, order)
+    // Without a bound nothing falls out.
+    if (best.max !== Infinity) siftUp(heap, order)
     return null
   }
   const worst = heap[0]
@@ -42,7 +45,7 @@ export function offer(best: Best, kv: KeyValue): KeyValue | null {
   return worst
 }
 
-export const inOrder = (best: Best): KeyValue[] => [...best.heap].sort(best.order)
+export const inOrder = (best: Best): Step<KeyValue[]> => sortInSteps(best.heap, best.order)
 
 function siftUp(heap: KeyValue[], order: KeyValueOrder): void {
   let at = heap.length - 1

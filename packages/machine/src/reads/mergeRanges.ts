@@ -8,6 +8,8 @@ import {
   refuse,
   type Result,
 } from '@kvorum/model'
+import { sortInSteps } from '../rows/sortInSteps.js'
+import { runStep, type Step } from '../rows/step.js'
 import { orderOf } from './best.js'
 import { chargeOf, isFiltered } from './rangeRead.js'
 
@@ -32,19 +34,27 @@ const cutsFirst = (op: RangeOp): boolean =>
 const stripsLater = (op: RangeOp): boolean => op.keysOnly && op.target === 'value'
 
 /** `parts`: the shards' answers in the order of their keys. `budget` bounds the answer as it does in a shard. */
-export function mergeRanges(op: RangeOp, parts: readonly RangeReply[], budget: number): Result<RangeReply> {
+export function* mergeRangesInSteps(
+  op: RangeOp,
+  parts: readonly RangeReply[],
+  budget: number,
+): Step<Result<RangeReply>> {
   const count = parts.reduce((sum, part) => sum + part.count, 0)
   if (op.countOnly) return ok({ kind: 'range', kvs: [], more: false, count })
   const found = parts.flatMap(({ kvs }) => kvs)
   const seen = cutsFirst(op) ? found.slice(0, op.limit + 1) : found
   const isInOrder = op.target === 'key' && op.order !== 'descend'
-  const sorted = isInOrder ? seen : [...seen].sort(orderOf(op))
+  const sorted = isInOrder ? seen : yield* sortInSteps(seen, orderOf(op))
   const kvs = (op.limit > 0 ? sorted.slice(0, op.limit) : sorted).map(kv => shown(op, kv))
   const more = seen.length > kvs.length || (!cutsFirst(op) && parts.some(part => part.more))
   const charge = kvs.reduce((sum, kv) => sum + chargeOf(kv), 0)
   if (charge > budget) return refuse('responseTooLarge')
   return ok({ kind: 'range', kvs, more, count })
 }
+
+/** The same without pauses. */
+export const mergeRanges = (op: RangeOp, parts: readonly RangeReply[], budget: number): Result<RangeReply> =>
+  runStep(mergeRangesInSteps(op, parts, budget), () => ({ values: [], pages: [] }))
 
 /** The same of parts that were read as pages: up to the end of the first that goes on behind its page. */
 export function mergePages(op: RangeOp, parts: readonly RangeReply[]): Result<RangeReply> {

@@ -160,7 +160,7 @@ function* readSorted(view: View, walk: Walk, op: RangeOp, budget: number): Step<
       if (charge > budget) return refuse('responseTooLarge')
     }
   }
-  const kvs = inOrder(best).map(kv => shown(op, kv))
+  const kvs = (yield* inOrder(best)).map(kv => shown(op, kv))
   return ok({ reply: { kind: 'range', kvs, more: seen > kvs.length, count }, charge })
 }
 

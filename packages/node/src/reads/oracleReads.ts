@@ -21,13 +21,14 @@ import {
   type TxnOp,
   type TxnReply,
 } from '@kvorum/model'
-import { mergePages, mergeRanges, partOfRange } from '@kvorum/machine'
+import { mergePages, mergeRangesInSteps, partOfRange } from '@kvorum/machine'
 import { routeRanges } from '@kvorum/placement'
 import { answerPlainly, failCall, finishCall, type Call } from '../calls/calls.js'
 import { askPart } from '../calls/gather.js'
 import { learnRoute } from '../calls/routing.js'
 import { agedHeader, noteOracleTerm } from '../state/headers.js'
 import type { Turn } from '../state/state.js'
+import { runInMemory } from '../store/tasks.js'
 import { readResolved } from './readResolved.js'
 import type { StandsAt } from './standing.js'
 
@@ -204,8 +205,9 @@ function readRange(turn: Turn, read: ReadAt, op: RangeOp, done: Done<RangeReply>
     readPart(later, read, shard.group, { ...part, range: ranges[0]! }, undefined, one)
   })
   collect(turn, reads, (later, replies) => {
-    if (replies.ok) done(later, mergeRanges(op, replies.value as RangeReply[], LIMITS.responseBytesMax))
-    else done(later, replies)
+    if (!replies.ok) return done(later, replies)
+    const step = mergeRangesInSteps(op, replies.value as RangeReply[], LIMITS.responseBytesMax)
+    runInMemory(later, { step, done, isOver: () => read.call.done })
   })
 }
 

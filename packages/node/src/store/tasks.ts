@@ -1,5 +1,5 @@
 import { CorruptRecordError, userKeyOf } from '@kvorum/machine'
-import { rangeContains, type GroupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
+import { META_GROUP, rangeContains, type GroupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import { takeId, type Turn } from '../state/state.js'
 import { quarantine } from './quarantine.js'
 
@@ -37,6 +37,14 @@ export interface Task {
 export function runTask<Value>(turn: Turn, work: Work<Value>): void {
   // The first call of `next` takes no value.
   resume(turn, work, undefined as never)
+}
+
+/** Work on what is in memory already: it only pauses, and goes on whatever becomes of the groups. */
+export function runInMemory<Value>(
+  turn: Turn,
+  work: Required<Pick<Work<Value>, 'step' | 'done' | 'isOver'>>,
+): void {
+  runTask(turn, { group: META_GROUP, groups: [], view: null, failed: () => {}, holdsLayers: false, ...work })
 }
 
 export function fetched(turn: Turn, id: number, answer: StoreAnswer): void {
