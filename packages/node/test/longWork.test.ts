@@ -1,7 +1,7 @@
 import t from 'tap'
-import { LIMITS, rangeOp, type ClientRequest } from '@kvorum/model'
-import { type MiniNode } from './miniCluster.js'
-import { ALL, pairs } from './requests.js'
+import { leaseId, LIMITS, rangeOp, type ClientRequest } from '@kvorum/model'
+import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { ALL, leader, pairs, reply } from './requests.js'
 import { puts, threeShards } from './threeShards.js'
 
 /** Work that grows with the data is spread over turns, and ends when nobody waits for it. */
@@ -30,4 +30,16 @@ t.test('the sorted parts of several shards are merged in steps', async t => {
   const sorted = pairs(cluster.ask(node, { kind: 'read', serializable: false, op }))
   t.ok(sorted.join() === all.toSorted((a, b) => modOf(b) - modOf(a)).join())
   t.ok(node.pauses > 0, 'although no part is large')
+})
+
+t.test('a long list of leases is sorted in steps', async t => {
+  const node = leader(new MiniCluster({ nodes: 1 }))
+  const ids = Array.from({ length: LIMITS.sortStepItems + 1 }, (_, at) => leaseId(BigInt(at + 1)))
+  askAll(
+    node,
+    ids.toReversed().map(id => ({ kind: 'leaseGrant', id, ttl: 600 })),
+  )
+  const listed = reply(node.cluster.ask(node, { kind: 'leaseList' }))
+  t.ok(listed.kind === 'leases' && listed.ids.join() === ids.join())
+  t.ok(node.pauses > 0)
 })

@@ -8,6 +8,7 @@ import {
   type OpReply,
   type RangeOp,
   type Result,
+  type Term,
   type TxnOp,
 } from '@kvorum/model'
 import {
@@ -17,6 +18,7 @@ import {
   readRange,
   readStored,
   readTxn,
+  sortInSteps,
   type Machine,
   type Reader,
   type ReadReply,
@@ -28,7 +30,7 @@ import { shardOfGroup } from '../state/groupMachine.js'
 import { agedHeader, termOf } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
 import { takeReadView } from '../store/readView.js'
-import { runTask } from '../store/tasks.js'
+import { runInMemory, runTask } from '../store/tasks.js'
 import { countReads } from './operations.js'
 
 /**
@@ -56,8 +58,7 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
   }
   const term = termOf(turn.state, group)
   if (request.kind === 'leaseList') {
-    const ids = [...shard.leases.keys()].sort((a, b) => (a < b ? -1 : 1))
-    answerCall(turn, call, { revision: shard.revision, term }, encodeReply({ kind: 'leases', ids }))
+    listLeases(turn, call, shard, term)
     return
   }
   if (request.kind !== 'read') {
@@ -99,6 +100,14 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
     },
     isOver: () => call.done,
     holdsLayers: false,
+  })
+}
+
+function listLeases(turn: Turn, call: Call, { leases, revision }: Machine, term: Term): void {
+  runInMemory(turn, {
+    step: sortInSteps([...leases.keys()], (a, b) => (a < b ? -1 : 1)),
+    done: (later, ids) => answerCall(later, call, { revision, term }, encodeReply({ kind: 'leases', ids })),
+    isOver: () => call.done,
   })
 }
 
