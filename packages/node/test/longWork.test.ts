@@ -1,8 +1,8 @@
 import t from 'tap'
-import { leaseId, LIMITS, rangeOp, type ClientRequest } from '@kvorum/model'
+import { leaseId, LIMITS, rangeOp, utf8, type ClientRequest } from '@kvorum/model'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, leader, pairs, reply } from './requests.js'
-import { puts, threeShards } from './threeShards.js'
+import { puts, threeShards, write } from './threeShards.js'
 
 /** Work that grows with the data is spread over turns, and ends when nobody waits for it. */
 
@@ -42,4 +42,22 @@ t.test('a long list of leases is sorted in steps', async t => {
   const listed = reply(node.cluster.ask(node, { kind: 'leaseList' }))
   t.ok(listed.kind === 'leases' && listed.ids.join() === ids.join())
   t.ok(node.pauses > 0)
+})
+
+t.test('the part of a transaction is not read on after its call has ended', async t => {
+  const cluster = threeShards({ nodes: 1 })
+  const node = cluster.nodes[0]!
+  fill(node, ['a'], 20)
+  cluster.run(1_000)
+  node.storeDelay = 400
+  const request = write({
+    kind: 'txn',
+    compares: [],
+    success: [rangeOp(ALL), { kind: 'delete', range: { start: utf8('z'), end: null }, prevKv: false }],
+    failure: [],
+  })
+  t.notOk(cluster.ask(node, request, 2_500).ok)
+  cluster.until(() => node.state.calls.open === 0)
+  cluster.run(2 * node.storeDelay)
+  t.equal(node.state.tasks.size, 0)
 })

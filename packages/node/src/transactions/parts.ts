@@ -33,7 +33,10 @@ export function serveTransactionRead(
       if (read.ok) answerCall(later, call, header, encodeReply({ kind: 'part', answers: read.value }))
       else finishCall(later, call, read)
     },
-    failed: later => awaitLeader(later, group, call),
+    failed: later => {
+      if (!call.done) awaitLeader(later, group, call)
+    },
+    isOver: () => call.done,
     holdsLayers: false,
   })
 }
