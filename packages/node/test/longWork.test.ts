@@ -1,5 +1,6 @@
 import t from 'tap'
-import { leaseId, LIMITS, rangeOp, utf8, type ClientRequest } from '@kvorum/model'
+import { groupId, leaseId, LIMITS, rangeOp, utf8, type ClientRequest } from '@kvorum/model'
+import { encodeMetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, leader, pairs, reply } from './requests.js'
 import { puts, threeShards, write } from './threeShards.js'
@@ -60,4 +61,26 @@ t.test('the part of a transaction is not read on after its call has ended', asyn
   cluster.until(() => node.state.calls.open === 0)
   cluster.run(2 * node.storeDelay)
   t.equal(node.state.tasks.size, 0)
+})
+
+t.test('the more users there are, the fewer changes of them does a turn apply', async t => {
+  const node = leader(new MiniCluster({ nodes: 1 }))
+  const users = (): number => node.state.groups.get(groupId(0))!.machine.meta!.auth.users.size
+  const add = (at: number): ClientRequest => ({
+    kind: 'meta',
+    command: encodeMetaCommand({
+      kind: 'auth',
+      command: { kind: 'userAdd', name: `user${at}`, password: utf8('hash') },
+    }),
+  })
+  const USERS = 800
+  for (let at = 0; at < USERS; at++) node.request(add(at))
+  let mostCopied = 0
+  let before = 0
+  node.cluster.until(() => {
+    mostCopied = Math.max(mostCopied, (users() - before) * before)
+    before = users()
+    return before === USERS
+  })
+  t.ok(mostCopied < 30_000, `${mostCopied} users copied in one turn`)
 })

@@ -2,6 +2,7 @@ import {
   assert,
   encodeReply,
   ok,
+  type AuthState,
   type Entry,
   type Reply,
   type Result,
@@ -75,6 +76,14 @@ import { absorbing } from './mergeApply.js'
  */
 const ENTRY_CHARGE_BYTES = 512
 const chargeOf = (entry: Entry): number => ENTRY_CHARGE_BYTES + entry.data.length
+
+/** The same for each user, role or token: a change of one copies all of its kind, and compares them. */
+const AUTH_RECORD_CHARGE_BYTES = 8
+const authChargeOf = (before: AuthState, { users, roles, tokens }: AuthState): number =>
+  AUTH_RECORD_CHARGE_BYTES *
+  ((users === before.users ? 0 : users.size) +
+    (roles === before.roles ? 0 : roles.size) +
+    (tokens === before.tokens ? 0 : tokens.size))
 
 /** Takes up the next batch if there is one, and applies as much as one turn may. */
 export function driveApply(turn: Turn, group: Group): void {
@@ -357,6 +366,7 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
   rosterApplied(turn, meta)
   if (command?.kind === 'finishMerge') hurryDuties(turn)
   for (const write of metaWrites(meta, auth)) overlayPut(turn.state.overlay, write)
+  turn.applyBytesLeft -= authChargeOf(auth, meta.auth)
   if (meta.alarms.version !== alarms) {
     alarmsChanged(turn)
     tellRefused(turn)
