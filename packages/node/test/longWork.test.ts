@@ -84,3 +84,18 @@ t.test('the more users there are, the fewer changes of them does a turn apply', 
   })
   t.ok(mostCopied < 30_000, `${mostCopied} users copied in one turn`)
 })
+
+for (const [name, start] of Object.entries({
+  'one shard': () => new MiniCluster({ nodes: 1 }),
+  'three shards': () => threeShards({ nodes: 1 }),
+}))
+  t.test(`${name}: a hash that nobody waits for ends, and makes room for the next`, async t => {
+    const node = leader(start())
+    fill(node, ['a'], 10)
+    node.cluster.run(1_000)
+    node.storeDelay = 100
+    t.notOk(node.cluster.ask(node, { kind: 'hashKv', revision: 0 }, 150).ok)
+    t.equal(node.state.hashes, 1)
+    node.cluster.run(node.storeDelay)
+    t.equal(node.state.hashes, 0)
+  })

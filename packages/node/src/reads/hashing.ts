@@ -30,15 +30,15 @@ export function hashForCall(turn: Turn, group: Group, call: Call, revision: Revi
     hashAllKeys(turn, call, revision)
     return
   }
-  const begun = hashShard(turn, group, revision, (later, result) => {
+  const done: Hashed = (later, result) => {
     if (result === null) failCall(later, call, 'unhealthy')
     else if (!result.ok) finishCall(later, call, result)
     else {
       const header = { revision: group.machine.shard?.revision ?? 0, term: termOf(later.state, group) }
       answerCall(later, call, header, encodeReply({ kind: 'hashed', ...result.value }))
     }
-  })
-  if (!begun) failCall(turn, call, 'tooManyRequests')
+  }
+  if (!hashShard(turn, group, revision, done, () => call.done)) failCall(turn, call, 'tooManyRequests')
 }
 
 /**
@@ -91,17 +91,22 @@ function hashStanding(turn: Turn, call: Call, at: StandsAt, revision: Revision):
       state.hashes--
       failCall(later, call, 'unhealthy')
     },
+    isOver: () => call.done,
     holdsLayers: false,
   })
   return true
 }
 
-/** Whether it could begin. Null: the data was replaced, or turned out to be damaged, meanwhile. */
+/** Null: the data was replaced, or turned out to be damaged, meanwhile; or nobody wants the hash any more. */
+type Hashed = (turn: Turn, result: Result<StoreHash> | null) => void
+
+/** Whether it could begin. */
 export function hashShard(
   turn: Turn,
   group: Group,
   revision: Revision,
-  done: (turn: Turn, result: Result<StoreHash> | null) => void,
+  done: Hashed,
+  isOver: () => boolean = () => false,
 ): boolean {
   const { shard, installing } = group.machine
   const { state } = turn
@@ -125,6 +130,7 @@ export function hashShard(
       state.hashes--
       done(later, null)
     },
+    isOver,
     holdsLayers: false,
   })
   return true
