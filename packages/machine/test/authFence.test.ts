@@ -86,3 +86,29 @@ t.test('the keys of a lease must be writable: to attach another one, and to end 
   execute(shard, put('theirs'))
   t.equal(by({ kind: 'leaseRevoke', id: leaseId(7n) }), 'applied', 'the other key is no longer attached')
 })
+
+t.test('keys of a lease that are writable are not read one by one', async t => {
+  const shard = createShard()
+  execute(shard, { kind: 'leaseGrant', id: leaseId(7n), ttl: 60 })
+  for (const prefix of ['b/', 'd/', 'f/'])
+    for (let at = 0; at < 700; at++) execute(shard, put(`${prefix}${at}`, 7))
+  flush(shard)
+  const writable: KeyRange[] = [
+    { start: utf8('b/'), end: utf8('b0') },
+    { start: utf8('d/'), end: utf8('d0') },
+    { start: utf8('f/'), end: null },
+  ]
+  const attach = (ranges: KeyRange[]): string => allowed(shard, put('b/new', 7), { writable: ranges })
+  let fetches = 0
+  shard.atFetch = () => void fetches++
+  t.equal(attach(writable), 'applied')
+  t.ok(fetches <= 10, `${fetches} fetches`)
+  for (const key of ['a', 'b.', 'b0', 'c', 'd0', 'f.']) {
+    execute(shard, put(key, 7))
+    t.equal(attach(writable), 'permissionDenied', key)
+    execute(shard, put(key))
+  }
+  t.equal(attach(writable.slice(0, 2)), 'permissionDenied')
+  t.equal(attach([{ start: utf8('b'), end: utf8('f/99') }]), 'permissionDenied', 'only the last key')
+  t.equal(attach(writable), 'applied')
+})

@@ -78,6 +78,15 @@ export function* nextAttached(view: View, cursor: AttachmentCursor): Step<KeyVal
   return found
 }
 
+/** If the cursor stands within `range`, it goes on behind it. */
+export function skipAttached(cursor: AttachmentCursor, range: KeyRange): void {
+  const { attached } = cursor
+  if (attached === null) return
+  const { gte, lt } = attachmentRows(range, cursor.lease)
+  if (compareBytes(attached.gte, gte) < 0 || compareBytes(attached.gte, lt) >= 0) return
+  cursor.attached = compareBytes(lt, attached.lt) < 0 ? { gte: lt, lt: attached.lt } : null
+}
+
 /** As `nextAttached`, but much faster: it neither reads the versions nor checks that they exist. */
 export function* nextAttachedKeys(view: View, cursor: AttachmentCursor): Step<Uint8Array[] | null> {
   if (view.past()) return (yield* nextAttached(view, cursor))?.map(({ key }) => key) ?? null

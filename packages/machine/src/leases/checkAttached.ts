@@ -10,11 +10,12 @@ import {
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
 import type { Machine } from '../state/machine.js'
-import { nextAttached, openAttachments } from './attachments.js'
+import { nextAttached, openAttachments, skipAttached } from './attachments.js'
 
 /**
  * Who attaches a key to a lease, or ends the lease, decides over all its keys: they must all be in `writable`.
- * Only here are they known, and nothing can be attached between this look and the command.
+ * Only here are they known, and nothing can be attached between this look and the command. At most a page is read
+ * of each range, however many keys of the lease it has.
  */
 export function* checkAttached(
   machine: Machine,
@@ -28,7 +29,9 @@ export function* checkAttached(
       const page = yield* nextAttached(view, cursor)
       if (page === null) break
       for (const { key } of page) {
-        if (!writable.some(range => rangeContains(range, key))) return refuse('permissionDenied').error
+        const allowed = writable.find(range => rangeContains(range, key))
+        if (allowed === undefined) return refuse('permissionDenied').error
+        if (key === page.at(-1)!.key) skipAttached(cursor, allowed)
       }
     }
   }
