@@ -3,16 +3,16 @@ import type { Turn } from '../state/state.js'
 import { readPage } from './historyPages.js'
 import { addSynced, removeWatcher, type Watcher } from './hub.js'
 import type { HubShards } from './hubState.js'
-import { hasRoom, headerAt, respond, sendEvents } from './publish.js'
+import { headerAt, respond, sendEvents } from './publish.js'
 import { recentFrom } from './recent.js'
 
 /** Whether a watcher that is behind can be sent events now. */
-export const canBeFed = (turn: Turn, watcher: Watcher): boolean =>
-  !watcher.reading && !watcher.canceled && hasRoom(turn, watcher.stream)
+export const canBeFed = (watcher: Watcher): boolean =>
+  !watcher.reading && !watcher.canceled && !watcher.stream.isFull
 
 /** Sends a watcher what it has not seen, as far as its stream has room. */
 export function catchUp(turn: Turn, shards: HubShards, watcher: Watcher): void {
-  if (!canBeFed(turn, watcher)) return
+  if (!canBeFed(watcher)) return
   if (watcher.next > shards.revision) {
     addSynced(watcher)
     return
@@ -40,7 +40,7 @@ export function feed(
 ): void {
   for (const { revision, events } of list) {
     if (revision < watcher.next) continue
-    if (!hasRoom(turn, watcher.stream)) {
+    if (watcher.stream.isFull) {
       watcher.next = revision
       return
     }

@@ -69,6 +69,8 @@ export interface Stream {
   nextWatchId: number
   /** Sent and not yet taken by the client. */
   queuedBytes: number
+  /** It gets no events until its client has taken a part of what is queued. */
+  isFull: boolean
   /** The client asked how far it is, and some of its watchers were behind. */
   progressAsked: boolean
   /** In oracle mode: the progress that it is to hear of at least; null: not known yet. */

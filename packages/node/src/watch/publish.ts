@@ -92,7 +92,7 @@ function collect(wanted: Map<Watcher, WatchEvent[]>, watcher: Watcher, event: Wa
 
 function deliver(turn: Turn, watcher: Watcher, revision: Revision, events: readonly WatchEvent[]): void {
   if (revision < watcher.next) return
-  if (!hasRoom(turn, watcher.stream)) {
+  if (watcher.stream.isFull) {
     watcher.next = revision
     addBehind(watcher)
     return
@@ -100,9 +100,6 @@ function deliver(turn: Turn, watcher: Watcher, revision: Revision, events: reado
   watcher.next = revision + 1
   sendEvents(turn, watcher, revision, events)
 }
-
-export const hasRoom = (turn: Turn, stream: Stream): boolean =>
-  stream.queuedBytes < turn.state.options.limits.watchQueueBytesMax
 
 /** Sends what the watcher's filters leave; `revision` is the header's. */
 export function sendEvents(
@@ -131,6 +128,7 @@ export function sendEvents(
 
 export function respond(turn: Turn, stream: Stream, response: WatchResponse): void {
   stream.queuedBytes += watchResponseBytes(response)
+  if (stream.queuedBytes >= turn.state.options.limits.watchQueueBytesMax) stream.isFull = true
   turn.out.watch.push({ stream: stream.id, response })
 }
 

@@ -23,7 +23,7 @@ export function catchUpTogether(turn: Turn, hub: ShardHub, shards: HubShards): v
   const near: Watcher[] = []
   const far: Watcher[] = []
   for (const watcher of hub.behind) {
-    if (!canBeFed(turn, watcher)) continue
+    if (!canBeFed(watcher)) continue
     if (!canShare(watcher, shards)) catchUp(turn, shards, watcher)
     else if (watcher.next > hub.recent.after) near.push(watcher)
     else far.push(watcher)
@@ -97,7 +97,7 @@ function feedAll(turn: Turn, shards: HubShards, watchers: readonly Watcher[], pa
   const index = new EventIndex(page.events)
   const most = turn.out.watch.length + LIMITS.catchUpResponsesMax
   for (const watcher of watchers) {
-    if (watcher.next >= page.next || !canBeFed(turn, watcher)) continue
+    if (watcher.next >= page.next || !canBeFed(watcher)) continue
     if (turn.out.watch.length >= most) {
       turn.out.again = true
       return

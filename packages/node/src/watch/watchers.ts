@@ -52,6 +52,7 @@ export function openStream(turn: Turn, id: StreamId): void {
     waiting: [],
     nextWatchId: 0,
     queuedBytes: 0,
+    isFull: false,
     progressAsked: false,
     progressAt: null,
   })
@@ -65,9 +66,17 @@ export function closeStream(turn: Turn, id: StreamId): void {
   turn.state.hub.unanswered.delete(stream)
 }
 
+/**
+ * A full stream gets events again when its queue is down to this share of the bound. With room for one response only, a whole page of
+ * the history would be read for each.
+ */
+const REFILL_SHARE = 0.75
+
 export function consumed(turn: Turn, id: StreamId, bytes: number): void {
   const stream = turn.state.hub.streams.get(id)
-  if (stream !== undefined) stream.queuedBytes = Math.max(0, stream.queuedBytes - bytes)
+  if (stream === undefined) return
+  stream.queuedBytes = Math.max(0, stream.queuedBytes - bytes)
+  if (stream.queuedBytes <= REFILL_SHARE * turn.state.options.limits.watchQueueBytesMax) stream.isFull = false
 }
 
 export function receiveWatch(turn: Turn, id: StreamId, request: WatchRequest): void {
