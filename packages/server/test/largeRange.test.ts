@@ -198,6 +198,23 @@ t.test('what there is no room for is read again when its turn to be sent has com
   }),
 )
 
+t.test('a client that does not even take the head of its answer makes room for others', t =>
+  narrow(t, async ({ edge, node, time }) => {
+    const whole = await wholeOf(node)
+    const readsFor = async (answer: LargeRange): Promise<number> => {
+      const before = node.seen.length
+      t.ok((await contentOf(answer)).equals(whole))
+      return node.seen.length - before
+    }
+    const alone = await readsFor(await begin(edge))
+    const stalled = await begin(edge)
+    time.now += ROOM.idleMs
+    t.equal(await readsFor(await begin(edge)), alone)
+    t.ok((await readsFor(stalled)) > alone)
+    t.equal(edge.pages.bytes, 0)
+  }),
+)
+
 t.test('between two pages the process does something else, however fast they are taken', t =>
   narrow(t, async ({ edge }) => {
     const answer = await begin(edge)

@@ -46,12 +46,17 @@ export class KeptPages implements PageKeeper {
     this.length += page.length
   }
 
+  /** All pages are there. The client may take nothing at all, not even what is sent in front of them. */
+  awaitClient(): void {
+    this.#idleSince = this.#room.now()
+  }
+
   /** Each once. The client is waited for until the next one is asked for. */
   *take(): Generator<AsyncIterable<Pieces> | Iterable<Pieces>, void, undefined> {
     for (const page of this.#pages) {
       const { pieces } = page
       this.#forget(page)
-      this.#idleSince = this.#room.now()
+      this.awaitClient()
       yield pieces === null ? page.again() : [pieces]
     }
     this.#idleSince = null

@@ -29,6 +29,7 @@ export class LargeRange {
     this.tail = RESPONSE.encode(end)
     this.length = this.head.length + pages.length + this.tail.length
     this.#pages = pages
+    pages.awaitClient()
   }
 
   /**
