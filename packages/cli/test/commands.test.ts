@@ -468,3 +468,20 @@ t.test('a write that fails says what became of it, where that matters', async t 
   })
   t.match((await failed('applied')).err, /The write was carried out/)
 })
+
+t.test('a large answer in JSON is printed in pieces, because strings have a maximum length', async t => {
+  const kvs = Array.from({ length: 100 }, (_, at) => pair(`k${at}`, 'v'.repeat(10_000)))
+  const answers = { [RANGE]: { kvs }, [TXN]: { responses: [{ response_range: { kvs } }] } }
+  for (const argv of [['get', 'k', '--prefix'], ['txn']]) {
+    const { io, out } = record({ answers, input: '\nget k --prefix\n\n\n' })
+    let longest = 0
+    const write: typeof io.write = output => {
+      longest = Math.max(longest, output.length)
+      io.write(output)
+    }
+    t.equal(await run({ ...io, write }, [...argv, '-w', 'json']), 0)
+    t.ok(longest < 100_000, `${argv[0]}: at most ${longest} bytes at a time`)
+    t.equal(JSON.stringify(JSON.parse(out())).match(/"key":/g)?.length, kvs.length)
+    t.ok(out().endsWith('}\n'))
+  }
+})

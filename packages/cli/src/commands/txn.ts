@@ -3,7 +3,6 @@ import { defineClientCommand, refuse } from '../command.js'
 import { BAD_INPUT, DONE } from '../exitStatus.js'
 import { toggle } from '../flag.js'
 import { printAnswer } from '../format/answer.js'
-import { explicit, toJsonText } from '../format/json.js'
 import { createPrinter, printHeaderFields, printPair, type Printer } from '../format/printer.js'
 import { accepted } from '../parsed.js'
 import { withConnection } from '../session.js'
@@ -44,7 +43,7 @@ export const txn = defineClientCommand<typeof TXN_FLAGS, boolean>({
       const response = await connection.call('etcdserverpb.KV/Txn', script.value)
       const out = createPrinter(io, globals)
       printAnswer(out, 'etcdserverpb.KV/Txn', response, {
-        json: () => txnJson(response),
+        jsonValue: () => txnJson(response),
         fields: () => printFields(out, response),
         simple: () => printSimple(out, response),
       })
@@ -74,18 +73,12 @@ function printFields(out: Printer, response: pb.TxnResponse): void {
 }
 
 /** Each answer under the name that etcd's command gives it. */
-function txnJson({ header, succeeded, responses }: pb.TxnResponse): string {
-  const parts = [`"header":${toJsonText(header ?? {})}`]
-  if (succeeded) parts.push('"succeeded":true')
-  const items = responses.map(one => {
-    const [name, response] =
-      one.response_put !== null
-        ? (['ResponsePut', one.response_put] as const)
-        : one.response_delete_range !== null
-          ? (['ResponseDeleteRange', one.response_delete_range] as const)
-          : (['ResponseRange', one.response_range ?? {}] as const)
-    return `{"Response":${explicit({ [name]: response })}}`
-  })
-  if (items.length > 0) parts.push(`"responses":[${items.join(',')}]`)
-  return `{${parts.join(',')}}`
+function txnJson({ header, succeeded, responses }: pb.TxnResponse): object {
+  return { header: header ?? {}, succeeded, responses: responses.map(one => ({ Response: named(one) })) }
+}
+
+function named({ response_put, response_delete_range, response_range }: pb.ResponseOp): object {
+  if (response_put !== null) return { ResponsePut: response_put }
+  if (response_delete_range !== null) return { ResponseDeleteRange: response_delete_range }
+  return { ResponseRange: response_range ?? {} }
 }

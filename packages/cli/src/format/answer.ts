@@ -1,6 +1,6 @@
 import type { RawResponse } from '@kvorum/client'
 import { codec, rpcNamed, type RpcName } from '@kvorum/protocol'
-import { toJsonText } from './json.js'
+import { printJson } from './json.js'
 import type { Printer } from './printer.js'
 import { tableText } from './table.js'
 
@@ -15,6 +15,8 @@ interface Forms {
   fields(): void
   /** Where etcdctl has a JSON of its own. */
   json?(): string
+  /** The same as a value, for an answer that may be too long for one string. */
+  jsonValue?(): object
   /** Of commands that can print one. */
   table?(): TableRows
 }
@@ -28,7 +30,8 @@ export function printAnswer<Name extends RpcName>(
 ): void {
   switch (out.format) {
     case 'json':
-      return out.line(forms.json?.() ?? toJsonText(response))
+      if (forms.json !== undefined) return out.line(forms.json())
+      return printJson(forms.jsonValue?.() ?? response, piece => out.raw(Buffer.from(piece)))
     case 'protobuf':
       return out.raw(codec(rpcNamed(rpc).response).encode(response as never))
     case 'fields':
