@@ -487,3 +487,23 @@ t.test('pipelined calls are cancelled when their connection closes', async t => 
   await t.resolves(until(() => node.seen.every(({ options }) => options?.signal?.aborted), 'their end'))
   release()
 })
+
+t.test('an answer that is too long for a string is refused as too large', async t => {
+  const errors: string[] = []
+  await using server = await running([], {
+    logger: { ...SILENT, error: (_, text) => void errors.push(text) },
+  })
+  await post(server, '/v3/kv/put', { key: b64('a'), value: b64('v'.repeat(10_000)) })
+  const stringify = JSON.stringify
+  t.teardown(() => void (JSON.stringify = stringify))
+  JSON.stringify = (value: unknown): string => {
+    const text = stringify(value)
+    if (text.length > 10_000) throw new RangeError('Invalid string length')
+    return text
+  }
+  const answer = await post(server, '/v3/kv/deleterange', { key: b64('a'), prev_kv: true })
+  JSON.stringify = stringify
+  t.match(answer.body, { code: 8, message: /answer is too large/ })
+  t.equal(answer.headers.get('kvorum-outcome'), 'applied')
+  t.strictSame(errors, [])
+})

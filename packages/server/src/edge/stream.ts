@@ -8,7 +8,7 @@ import { auditedStream } from './audited.js'
 import { carrier } from './carried.js'
 import { openGuarded } from './guard.js'
 import { refusedByLearner } from './learner.js'
-import { admit, failure } from './unary.js'
+import { admit, failure, isTooLong } from './unary.js'
 
 /** What a transport does for a stream. */
 export interface StreamWire {
@@ -111,7 +111,3 @@ export function openStream(edge: Edge, rpc: AnyStream, wire: StreamWire): OpenSt
 }
 
 const CANCELLED: KvError = refuse('canceled').error
-
-/** A message in JSON is one string, and V8 limits the length of strings. */
-const isTooLong = (error: unknown): boolean =>
-  error instanceof RangeError && error.message === 'Invalid string length'

@@ -116,11 +116,24 @@ export async function handleUnary<Encoded>(
       handleGuarded(edge, rpc, request.value, call),
     )
     rooms.answered = performance.now()
-    return response.ok ? ok(wire.encode(response.value)) : response
+    return response.ok ? encoded(wire, response.value) : response
   } catch (error) {
     return failure(edge, rpc.name, error)
   }
 }
+
+function encoded<Encoded>(wire: Wire<Encoded>, response: unknown): Result<Encoded> {
+  try {
+    return ok(wire.encode(response))
+  } catch (error) {
+    if (!isTooLong(error)) throw error
+    return refuse('responseTooLarge', { outcome: 'applied' })
+  }
+}
+
+/** A message in JSON is one string, and V8 limits the length of strings. */
+export const isTooLong = (error: unknown): boolean =>
+  error instanceof RangeError && error.message === 'Invalid string length'
 
 /** The one place where something caught becomes one of our errors. */
 export function failure(edge: Edge, rpc: string, error: unknown): { ok: false; error: KvError } {
