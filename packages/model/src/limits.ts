@@ -263,6 +263,8 @@ export const LIMITS = {
   httpEventBytesMax: 128 * MiB,
   /** Keys and values in one answer of /kv to a transaction, which is one text. */
   httpJsonBytesMax: 64 * MiB,
+  /** Bytes of a key in the cursor of a list, which has to fit in a URL. A longer key costs one more read per page. */
+  httpCursorKeyBytesMax: 2 * KiB,
 
   /** Instances of a service that are looked at, and services in a list: an answer is one text. */
   serviceInstancesMax: 1_000,

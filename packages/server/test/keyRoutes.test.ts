@@ -322,3 +322,31 @@ t.test('a page is filled across shards, and the last one has no cursor', async t
   )
   t.strictSame((await page(`&cursor=${cut.cursor}`)).keys, ['u', 'v'])
 })
+
+t.test('the cursor after a very long key fits in a URL', async t => {
+  await using server = await withHistory('--initial-split-keys=m')
+  const long = `l/${'k'.repeat(20_000)}`
+  const put = (...keys: string[]) =>
+    ask(server, 'POST', '', { do: keys.map(key => ({ op: 'put', key, value: '' })) })
+  await put(`${long}1`, `${long}3`, 'l/a')
+  await put(`${long}2`, 'l/z', 'z')
+  const endsBelow = async (prefix: string): Promise<string> => {
+    let ends = ''
+    for (let query = ''; ;) {
+      const { status, body } = await ask(server, 'GET', `/${prefix}?prefix&keys&limit=1${query}`)
+      if (status !== 200) return `${ends}, then ${status}`
+      const { keys, cursor } = body as { keys: string[]; cursor?: string }
+      ends += keys.map(key => key.at(-1)).join('')
+      if (cursor === undefined) return ends
+      query = `&cursor=${cursor}`
+      await put(keys[0]!)
+    }
+  }
+  t.equal(await endsBelow(''), 'a123zz')
+  t.equal(await endsBelow(long.slice(0, 12_000)), '123', 'the prefix is not repeated in it')
+  const { cursor } = (await ask(server, 'GET', '/l/k?prefix&limit=1')).body as { cursor: string }
+  refused(t, await ask(server, 'GET', `/other?prefix&cursor=${cursor}`), 400, 'malformed', /cursor/)
+  await put('later')
+  await compact(server, Number.parseInt(cursor) + 1)
+  refused(t, await ask(server, 'GET', `/l/k?prefix&cursor=${cursor}`), 410, 'compacted')
+})

@@ -1,4 +1,4 @@
-import { MalformedError, ok, prefixRange, refuse, successor, type KeyValue, type Result } from '@kvorum/model'
+import { ok, prefixRange, refuse, successor, type KeyValue, type Result } from '@kvorum/model'
 import { toClientRequest, type Init, type pb } from '@kvorum/protocol'
 import type { AnyUnary } from '../../rpc/registry.js'
 import { isLast, pagesOf, readRangePage, type RangePage } from '../../rpc/rangePages.js'
@@ -6,6 +6,7 @@ import type { RequestOf } from '../../rpc/handler.js'
 import { jsonAnswer, type Answer } from './answer.js'
 import { writtenBytes } from './bytes.js'
 import { unaryNamed, type Calls } from './calls.js'
+import { cursorOf, placeOf } from './cursor.js'
 import { entryOf } from './entries.js'
 import { problemOf } from './problem.js'
 import { rangeFields } from './reads.js'
@@ -68,7 +69,9 @@ export interface PageWish {
 export async function readPage(calls: Calls, wish: PageWish): Promise<Answer> {
   const { prefix, keysOnly, limit, cursor } = wish
   const range = prefixRange(prefix)
-  const place = cursor === null ? null : placeOf(cursor, prefix)
+  const found = cursor === null ? ok(null) : await placeOf(calls, cursor, wish)
+  if (!found.ok) return problemOf(found.error)
+  const place = found.value
   const message: Init<pb.RangeRequest> = {
     ...rangeFields(place === null ? range : { ...range, start: successor(place.last) }),
     revision: place?.revision ?? wish.revision,
@@ -85,21 +88,7 @@ export async function readPage(calls: Calls, wish: PageWish): Promise<Answer> {
     { revision },
     {
       ...(keysOnly ? { keys: kvs.map(({ key }) => writtenBytes(key)) } : { entries: kvs.map(entryOf) }),
-      ...(last !== undefined && { cursor: cursorOf(revision, last) }),
+      ...(last !== undefined && { cursor: cursorOf(revision, last, prefix) }),
     },
   )
-}
-
-const cursorOf = (revision: number, { key }: KeyValue): string =>
-  `${revision}.${Buffer.from(key).toString('base64url')}`
-
-function placeOf(
-  cursor: string,
-  prefix: Uint8Array,
-): { readonly revision: number; readonly last: Uint8Array } {
-  const [, revision, key] = /^([1-9]\d{0,15})\.([A-Za-z0-9_-]+)$/.exec(cursor) ?? []
-  const last = Buffer.from(key ?? '', 'base64url')
-  if (revision === undefined || !last.subarray(0, prefix.length).equals(prefix))
-    throw new MalformedError('?cursor is not valid for this prefix: use the cursor from the previous page')
-  return { revision: Number(revision), last }
 }
