@@ -88,3 +88,32 @@ t.test('a missing token key, and a data directory that is a file', async t => {
     { status: 2, err: /--auth-token: priv-key .*none\.pem/ },
   )
 })
+
+t.test('paths that a server could not write to', async t => {
+  const file = join(folder, 'in-the-way')
+  writeFileSync(file, '')
+  const rows: readonly (readonly [string, RegExp])[] = [
+    [`--log-outputs=stderr,${file}/a.log`, /--log-outputs: .*a\.log cannot be written \(ENOTDIR\)/],
+    [`--log-outputs=${folder}`, /--log-outputs: .* \(EISDIR\)/],
+    [`--audit-log=${folder}/none/audit.log`, /--audit-log: .* \(ENOENT\)/],
+    [`--wal-dir=${file}`, /--wal-dir: .* \(ENOTDIR\)/],
+    [`--data-dir=${file}/data`, /--data-dir: .* \(ENOTDIR\)/],
+  ]
+  for (const [flag, err] of rows) t.match(await check(`--data-dir=${folder}/new`, flag), { status: 2, err })
+})
+
+t.test('folders that a server would create are fine, and are not created', async t => {
+  const made = join(folder, 'made')
+  const flags = [`--data-dir=${made}/data`, `--wal-dir=${made}/wal`, `--log-outputs=${made}/logs/a.log`]
+  for (const audit of ['audit.log', 'data/audit.log', 'logs/audit.log'])
+    t.hasStrict(await check(...flags, `--audit-log=${made}/${audit}`), { status: 0, err: '' })
+  t.notOk(existsSync(made))
+})
+
+t.test('a missing file for the discovery service', async t => {
+  const discovery = ['--discovery-endpoints=https://127.0.0.1:1', '--discovery-token=t']
+  t.match(await check(`--data-dir=${folder}/new`, ...discovery, `--discovery-cacert=${folder}/none.pem`), {
+    status: 2,
+    err: /--discovery-cacert: .*none\.pem cannot be read \(ENOENT\)/,
+  })
+})

@@ -6,11 +6,13 @@ import { hostPortOf, type ClientPlace, type Endpoint } from './config/urls.js'
 import { checkFoundData } from './dataDirectory.js'
 import { readKeyFile } from './encryption/keyFile.js'
 import { isBegun } from './foundData.js'
+import { unreadableFile } from './founding/discovery.js'
 import { SYSTEM_NAMES, type Names } from './founding/names.js'
 import { agreeOnSelf } from './founding/ownEntry.js'
 import { SILENT } from './logging.js'
 import type { TlsConfig } from './tls/config.js'
 import { CertificateSource } from './tls/source.js'
+import { checkWritablePaths } from './writablePaths.js'
 
 /** What a server would do, and what it would warn of. */
 export interface Preview {
@@ -29,9 +31,11 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
     return rejected(`The data directory ${config.dataDir} is not a directory.`)
   const found = hasDirectory ? checkFoundData(config) : accepted([])
   if (!found.ok) return found
-  const problem = await keyFilesProblem(config)
-  if (problem !== null) return rejected(problem)
+  const paths = checkWritablePaths(config)
+  if (!paths.ok) return paths
   const begun = hasDirectory && isBegun(config.dataDir)
+  const problem = (await keyFilesProblem(config)) ?? (begun ? null : discoveryProblem(config))
+  if (problem !== null) return rejected(problem)
   const own = begun || config.discovery !== null ? accepted([]) : await checkOwnEntry(config, names)
   if (!own.ok) return own
   return accepted({
@@ -44,7 +48,7 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
       ['members', config.listenPeer.map(urlOf).join(', ')],
       ['cluster', begun ? 'from the data directory' : clusterOf(config)],
     ],
-    warnings: [...config.doubts, ...found.value, ...own.value],
+    warnings: [...config.doubts, ...found.value, ...paths.value, ...own.value],
   })
 }
 
@@ -54,6 +58,9 @@ async function checkOwnEntry(config: ServerConfig, names: Names): Promise<Parsed
   if (agreed.ok) return accepted([])
   return agreed.isUnclear === true ? accepted([agreed.reason]) : agreed
 }
+
+const discoveryProblem = ({ discovery }: ServerConfig): string | null =>
+  discovery?.kind === 'service' ? unreadableFile(discovery) : null
 
 /** What is wrong with the certificates and keys that the settings name; null: nothing. */
 async function keyFilesProblem(config: ServerConfig): Promise<string | null> {

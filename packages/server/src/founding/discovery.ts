@@ -49,7 +49,7 @@ async function membersBy(
 }
 
 /** Null: all that are named can be read. */
-function unreadableFile({ tls }: DiscoveryService): string | null {
+export function unreadableFile({ tls }: DiscoveryService): string | null {
   const files = [
     ['--discovery-cacert', tls?.caFile],
     ['--discovery-cert', tls?.certFile],
