@@ -1,4 +1,5 @@
 import { render } from 'preact'
+import { guardDrafts } from './data/drafts.js'
 import { followSettings } from './data/settings.js'
 import { watchCluster } from './data/watched.js'
 import { App } from './view/app.js'
@@ -10,3 +11,4 @@ place.replaceChildren()
 render(<App />, place)
 watchCluster()
 followSettings()
+guardDrafts()

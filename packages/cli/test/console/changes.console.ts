@@ -156,3 +156,89 @@ t.test('"Read again" also refreshes the leases that are already listed', async t
   await page.getByRole('row', { name: 'second' }).getByRole('button', { name: 'Revoke' }).click()
   t.match(await page.getByRole('dialog').textContent(), 'This deletes 2 keys.')
 })
+
+t.test('unsaved text is still there after following a link', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  for (const key of ['a', 'b']) await fetch(`${url}/kv/${key}`, { method: 'PUT', body: `stored ${key}` })
+  const { page, errors } = await openConsole(t, browser, url, { view: 'keys?key=a' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const follow = (name: string) => page.getByRole('link', { name, exact: true }).click()
+  const value = page.getByRole('textbox', { name: 'Value' })
+  const asksBeforeClosing = (): Promise<boolean> =>
+    page.evaluate("!dispatchEvent(new Event('beforeunload', { cancelable: true }))")
+
+  await button('Change').click()
+  await value.fill('typed')
+  await follow('b')
+  await page.locator('pre', { hasText: 'stored b' }).waitFor()
+  if (!t.ok(await asksBeforeClosing())) return
+  await fetch(`${url}/kv/a`, { method: 'PUT', body: 'newer' })
+  await follow('a')
+  t.equal(await value.inputValue(), 'typed')
+  await button('Save').click()
+  await page.getByText('Somebody else has changed this key').waitFor()
+
+  await follow('New key')
+  await page.getByLabel('Key', { exact: true }).fill('c')
+  await value.fill('for c')
+  await fetch(`${url}/kv/a`, { method: 'DELETE' })
+  await follow('a')
+  await page.getByText('There is no such key now.').waitFor()
+  await page.locator('pre', { hasText: 'typed' }).waitFor()
+  page.once('dialog', dialog => void dialog.accept())
+  await button('Newest').click()
+
+  await follow('New key')
+  await button('Save').click()
+  await page.locator('pre', { hasText: 'for c' }).waitFor()
+  t.equal(await (await fetch(`${url}/kv/c`)).text(), 'for c')
+  t.notOk(await asksBeforeClosing())
+  t.strictSame(errors, [])
+})
+
+t.test('unsaved text survives the end of a token, but another user does not get it', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  const call = async (path: string, body: object, headers = {}): Promise<unknown> =>
+    (await fetch(`${url}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body), headers })).json()
+  await fetch(`${url}/kv/a`, { method: 'PUT', body: 'stored' })
+  await call('role/add', { name: 'root' })
+  for (const name of ['root', 'ann']) {
+    await call('user/add', { name, password: 'secret' })
+    await call('user/grant', { user: name, role: 'root' })
+  }
+  await call('enable', {})
+  const endTokenOfAnn = async (): Promise<void> => {
+    const { token } = (await call('authenticate', { name: 'root', password: 'secret' })) as { token: string }
+    await call('user/changepw', { name: 'ann', password: 'secret' }, { authorization: token })
+  }
+  const { page } = await openConsole(t, browser, url, { view: 'keys?key=a' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const value = page.getByRole('textbox', { name: 'Value' })
+  const logIn = async (name: string): Promise<void> => {
+    await page.locator('main > form.login').waitFor()
+    await page.getByLabel('Name').fill(name)
+    await page.getByLabel('Password').fill('secret')
+    await button('Log in').click()
+    await button('Change').or(button('Save')).waitFor()
+  }
+
+  await logIn('ann')
+  await button('Change').click()
+  await value.fill('typed')
+  await endTokenOfAnn()
+  await logIn('ann')
+  if (!t.equal(await value.count(), 1)) return
+  t.equal(await value.inputValue(), 'typed')
+  await endTokenOfAnn()
+  await logIn('root')
+  t.equal(await value.count(), 0)
+
+  await button('Change').click()
+  await value.fill('typed')
+  page.once('dialog', dialog => void dialog.accept())
+  await button('Log out root').click()
+  await logIn('root')
+  t.equal(await value.count(), 0, 'logging out discards it')
+})

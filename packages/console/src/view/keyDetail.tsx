@@ -1,6 +1,6 @@
-import type { RefObject } from 'preact'
-import { useRef, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { readKey, textOf, utf8 } from '../data/bytes.js'
+import { DISCARD, drafts } from '../data/drafts.js'
 import { countText } from '../data/format.js'
 import { deleteKey, leaseText, readVersion, writeKey, type Version } from '../data/gateway.js'
 import { fieldsOf } from './fields.js'
@@ -19,25 +19,22 @@ interface KeyDetailProps {
 
 const QUICKER = 'Somebody else has changed this key. Copy any text that you want to keep, then press Newest.'
 
-/** Asks first if the editor holds text that has not been saved. */
-const mayDiscard = (editor: HTMLTextAreaElement | null): boolean =>
-  editor === null || editor.value === editor.defaultValue || confirm('Discard your unsaved changes?')
-
 /** A key at one revision, with the way to those before. */
 export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
   const key = readKey(name)
   const mayChange = useMayChange()
   /** 0: the newest. */
   const [revision, setRevision] = useState(0)
-  const [isEdited, setIsEdited] = useState(false)
+  const [isEdited, setIsEdited] = useState(drafts.has(name))
   const { value, refusal, isLoading, again } = useLoaded(
     signal => readVersion(key, revision, signal),
     [name, revision],
   )
   const found = value?.found ?? null
-  const editor = useRef<HTMLTextAreaElement>(null)
+  const draft = drafts.get(name)
   const goTo = (wanted: number): void => {
-    if (!mayDiscard(editor.current)) return
+    if (drafts.has(name) && !confirm(DISCARD)) return
+    drafts.delete(name)
     if (wanted === 0 && revision === 0) return again()
     setIsEdited(false)
     setRevision(wanted)
@@ -66,16 +63,23 @@ export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
             : `There was no such key at revision ${countText(revision)}.`}
         </p>
       )}
+      {value !== null && found === null && draft !== undefined && (
+        <>
+          <p>Your unsaved text:</p>
+          <Value value={utf8(draft.text)} />
+        </>
+      )}
       {found !== null && !isEdited && <About found={found} />}
       {found !== null && !isEdited && <Value value={found.value} />}
       {found !== null && !isLoading && mayChange && revision === 0 && (
         <Changes
           found={found}
-          editor={editor}
+          name={name}
           isEdited={isEdited}
           setIsEdited={setIsEdited}
           write={async text => {
-            if (!(await writeKey(key, utf8(text), found.revision))) throw new Error(QUICKER)
+            const begunAt = drafts.get(name)?.revision ?? found.revision
+            if (!(await writeKey(key, utf8(text), begunAt))) throw new Error(QUICKER)
             again()
           }}
           remove={
@@ -156,7 +160,7 @@ const About = ({ found }: { found: Version }) => (
 
 interface ChangesProps {
   readonly found: Version
-  readonly editor: RefObject<HTMLTextAreaElement | null>
+  readonly name: string
   readonly isEdited: boolean
   readonly setIsEdited: (isEdited: boolean) => void
   readonly write: (text: string) => Promise<void>
@@ -164,13 +168,18 @@ interface ChangesProps {
 }
 
 /** A text field keeps only text as it is, and no carriage returns; other values are for programs. */
-function Changes({ found, editor, isEdited, setIsEdited, write, remove }: ChangesProps) {
+function Changes({ found, name, isEdited, setIsEdited, write, remove }: ChangesProps) {
   const [problem, setProblem] = useState('')
   const close = (): void => {
+    drafts.delete(name)
     setProblem('')
     setIsEdited(false)
   }
   const text = textOf(found.value)
+  const keepDraft = (typed: string): void => {
+    if (typed === text) drafts.delete(name)
+    else drafts.set(name, { name, text: typed, revision: drafts.get(name)?.revision ?? found.revision })
+  }
   if (!isEdited)
     return (
       <p class="buttons">
@@ -191,7 +200,13 @@ function Changes({ found, editor, isEdited, setIsEdited, write, remove }: Change
     >
       <label>
         Value
-        <textarea ref={editor} name="value" rows={12} spellcheck={false} defaultValue={text ?? ''} />
+        <textarea
+          name="value"
+          rows={12}
+          spellcheck={false}
+          defaultValue={drafts.get(name)?.text ?? text ?? ''}
+          onInput={event => keepDraft(event.currentTarget.value)}
+        />
       </label>
       {problem !== '' && (
         <p role="alert" class="problem">

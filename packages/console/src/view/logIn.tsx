@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import { DISCARD, drafts } from '../data/drafts.js'
 import { logIn } from '../data/gateway.js'
 import type { Refusal } from '../data/refusal.js'
 import { session } from '../data/session.js'
@@ -56,11 +57,17 @@ export function LogIn({ reason }: { reason: string }) {
   )
 }
 
+function logOut(): void {
+  if (drafts.size > 0 && !confirm(DISCARD)) return
+  drafts.clear()
+  session.set(null)
+}
+
 export function LogOut() {
   const who = useStore(session)
   if (who === null) return null
   return (
-    <button type="button" onClick={() => session.set(null)}>
+    <button type="button" onClick={logOut}>
       Log out {who.user}
     </button>
   )
