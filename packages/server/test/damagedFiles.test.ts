@@ -13,9 +13,18 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
-import { checkDirectory, createClusterNode, nodeSetup, SILENT, type Logger } from '@kvorum/server'
+import { REFUSAL_SENTENCES } from '@kvorum/node'
+import {
+  checkDirectory,
+  createClusterNode,
+  nodeSetup,
+  SILENT,
+  withRecovery,
+  type Logger,
+} from '@kvorum/server'
 import { markDamaged } from '@kvorum/storage'
 import { UNTIMED } from '#src/metrics/disk.js'
+import { rememberRefusal } from '#src/replacement/refusedStore.js'
 import { freePort } from './freePort.js'
 import { configOf, until } from './harness.js'
 import { countKeys, putKey } from './memberCalls.js'
@@ -215,6 +224,12 @@ for (const name of ['state/CURRENT', 'log/0000000000000001.wal'])
 const problemsIn = async (store: string): Promise<readonly string[]> =>
   (await checkDirectory(join(store, '..'), '', () => undefined)).problems
 
+/** What `kvorum recover --plan` says of the only shard, followed by its warnings. */
+const recoveryOf = (store: string): Promise<readonly string[]> =>
+  withRecovery({ directories: [join(store, '..')], keyFile: '', upTo: null }, ({ plan }) =>
+    Promise.resolve([plan.shards[0]!.kind, ...plan.warnings]),
+  )
+
 async function putAndStop(node: KvNode, key: string): Promise<void> {
   await putKey(node, key, Buffer.from(key))
   await stored(node)
@@ -230,6 +245,7 @@ t.test('a log that lacks the last start is refused, however often the member is 
   renameSync(log, newer)
   renameSync(older, log)
   t.match(await problemsIn(store), [/^The log is older than the state store/])
+  t.match(await recoveryOf(store), ['uncertain', /The log is older than the state store/])
   const refusal = { name: 'StartError', message: /^The log is older than the state store/ }
   for (let tries = 0; tries < 2; tries++)
     await t.rejects(
@@ -239,6 +255,7 @@ t.test('a log that lacks the last start is refused, however often the member is 
   rmSync(log, { recursive: true })
   renameSync(newer, log)
   t.same(await problemsIn(store), [])
+  t.same(await recoveryOf(store), ['complete'])
   const node = await start()
   t.equal(await countKeys(node), 2)
   await node.stop()
@@ -257,6 +274,7 @@ t.test('the only member says so if the end of its log is missing', async t => {
   t.same([...errors, ...(await problemsIn(store))], [])
   writeFileSync(segment, older)
   t.match(await problemsIn(store), [/^The end of the log is missing/])
+  t.match(await recoveryOf(store), ['uncertain', /The end of the log is missing/])
   await (await start(logger)).stop()
   t.match(errors, [/^The end of the log is missing/])
 })
@@ -277,4 +295,11 @@ t.test('a check finds a state store that is too old for the log, or missing', as
   t.match(await problemsIn(store), [/^The state store is damaged: its folder is missing/])
   renameSync(older, state)
   t.match((await problemsIn(store)).join(), /The state store is older than the log: shard \d+ lacks changes/)
+})
+
+t.test('a recovery does not take a directory that was refused as an old copy for complete', async t => {
+  const { store, start } = await memberOf(t)
+  await putAndStop(await start(), 'first')
+  rememberRefusal(join(store, '..'), REFUSAL_SENTENCES.olderDirectory)
+  t.match(await recoveryOf(store), ['uncertain', /old copy/])
 })

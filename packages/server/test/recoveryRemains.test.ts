@@ -89,7 +89,7 @@ function member(node: number, left: Log, right: Log, { isApplied = false } = {})
     ok: true,
     entries: groups.find(each => each.group === group)!.entries,
   })
-  const log = { groups, log: { identity: { nodeId: BigInt(node) } }, reader: { readEntries } }
+  const log = { groups, findings: [], log: { identity: { nodeId: BigInt(node) } }, reader: { readEntries } }
   return {
     directory: `n${node}`,
     log: log as unknown as StoredLog,

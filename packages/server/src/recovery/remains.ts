@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import {
   ALL_KEYS,
@@ -16,10 +17,14 @@ import {
   type MetaState,
 } from '@kvorum/placement'
 import { EngineError } from '@kvorum/storage'
+import { STORE } from '../foundData.js'
 import { verifyMetaRows } from '../node/metaChecksum.js'
+import { lacksLastStart, OLDER_LOG } from '../node/olderLog.js'
 import { firstCause } from '../node/stateStore.js'
+import { hasLostEnd, LOST_END } from '../node/storedPositions.js'
 import type { StoppedMember } from '../offline/stoppedMember.js'
 import type { StoredLog } from '../offline/storedLog.js'
+import { wasRefused } from '../replacement/refusedStore.js'
 import { RowWriter } from '../snapshot/rowWriter.js'
 import { logAfter } from './groupLog.js'
 import { Replica, type Survivor } from './replica.js'
@@ -52,13 +57,19 @@ async function unlessDamaged({ warnings }: Remains, what: string, work: () => Pr
   }
 }
 
-async function readMember({ directory, log, openState }: StoppedMember, remains: Remains): Promise<void> {
-  const rows = new RowWriter(await openState())
+async function readMember(member: StoppedMember, remains: Remains): Promise<void> {
+  const { directory, log } = member
+  const engine = await member.openState()
+  const rows = new RowWriter(engine)
   const survivor: Survivor = { directory, node: log.log.identity.nodeId as Survivor['node'], rows }
+  let isAlone = false
   await unlessDamaged(remains, `The list of members and users in ${directory}`, async () => {
     const meta = await readMeta(rows, log)
     if (meta !== null) remains.metas.push(meta)
+    isAlone = meta?.nodes.length === 1
   })
+  const outdated = await whyOutdated(member, engine, isAlone)
+  if (outdated !== null) remains.warnings.push(`${directory}: ${outdated}`)
   const waiting = new Map<GroupId, Replica>()
   for (const group of await rows.run(storedGroups()))
     await unlessDamaged(remains, `Shard ${group} in ${directory}`, async () => {
@@ -70,15 +81,30 @@ async function readMember({ directory, log, openState }: StoppedMember, remains:
     const next = [...waiting.values()].reduce((a, b) =>
       compareBytes(a.shard.range.start, b.shard.range.start) <= 0 ? a : b,
     )
-    await replay(next, { log, waiting, remains })
+    await replay(next, { log, waiting, remains, isOutdated: outdated !== null })
   }
 }
+
+/** Why the member may have acknowledged writes that are not in this directory; null: nothing suggests it. */
+async function whyOutdated(
+  { directory, log }: StoppedMember,
+  engine: Awaited<ReturnType<StoppedMember['openState']>>,
+  isAlone: boolean,
+): Promise<string | null> {
+  if (wasRefused(directory) || wasRefused(join(directory, STORE))) return OLD_COPY
+  if (lacksLastStart(log, engine.found?.lastStart ?? null)) return OLDER_LOG
+  return isAlone && (await hasLostEnd(need => engine.fetch(need), log.groups)) ? LOST_END : null
+}
+
+const OLD_COPY = 'It was found to be an old copy at an earlier start, and may be missing acknowledged writes.'
 
 interface Replaying {
   readonly log: StoredLog
   /** Replicas of one survivor whose logs are still to be applied. */
   readonly waiting: Map<GroupId, Replica>
   readonly remains: Remains
+  /** The log is intact, but the member had a later one. */
+  readonly isOutdated: boolean
 }
 
 async function replay(replica: Replica, replaying: Replaying): Promise<void> {
@@ -101,6 +127,7 @@ async function replay(replica: Replica, replaying: Replaying): Promise<void> {
     if (!isThrough)
       remains.warnings.push(`Shard ${where} missed a merge. Only its writes before the merge are used.`)
     else if (!replica.hasWholeLog) remains.warnings.push(`The log of shard ${where} is damaged. ${used}.`)
+    if (replaying.isOutdated) replica.hasWholeLog = false
   })
 }
 

@@ -38,8 +38,10 @@ function syncNow(directory: string): void {
   }
 }
 
+export const wasRefused = (store: string): boolean => existsSync(join(store, MARK))
+
 export function checkNotRefused(dataDir: string): void {
-  if (!existsSync(join(dataDir, STORE, MARK))) return
+  if (!wasRefused(join(dataDir, STORE))) return
   throw new StartError(
     `The data directory ${dataDir} was found to be an old copy at an earlier start, and may be missing votes and acknowledged writes. ` +
       'Start the member with the directory of its last run, or replace it with a new member that has an empty directory: `kvorum member replace`.',
