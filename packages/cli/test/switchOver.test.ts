@@ -72,3 +72,36 @@ t.test('a user who is added while the destination catches up stops the switch-ov
   const outcome = await interruptedAt('no call', 1, () => (lists++ === 0 ? [] : ['late']))
   t.match(outcome, { status: 1, said: /user late exists only in the source/, alarmsRaised: 0 })
 })
+
+const never = (): Promise<never> => new Promise(() => {})
+
+t.test('both catch-ups share one --catch-up-timeout', async t => {
+  const { io, err } = record({
+    answers: { 'kvorum.v1.Shard/List': new KvorumError('ERR_KV_UNIMPLEMENTED', 'unknown service') },
+  })
+  const leases = new Set<bigint | undefined>()
+  let [clock, lists] = [0, 0]
+  const connect: Io['connect'] = async options => {
+    const connection = await io.connect(options)
+    const isSource = options.endpoints[0] === 'source:1'
+    const call = async (called: 'etcdserverpb.KV/Range', request: Request): Promise<object> => {
+      const is = (method: string): boolean => called.endsWith(`/${method}`)
+      if (is('LeaseGrant')) leases.add(request.ID)
+      if (is('LeaseLeases')) return { leases: isSource ? [] : [...leases].map(ID => ({ ID })) }
+      // The second catch-up begins after 8 s, with a write that never arrives.
+      if (is('UserList') && isSource && ++lists === 2) clock = 8_000
+      const answer = await connection.call(called, request)
+      if (!is('Range')) return answer
+      const isAhead = isSource && lists >= 2
+      return { ...answer, header: { revision: isAhead ? 8 : 7, cluster_id: isSource ? 1n : 2n } }
+    }
+    const watch = (): object => ({ [Symbol.asyncIterator]: () => ({ next: never }) })
+    return { ...connection, call, watch } as Connection
+  }
+  const now = (): number => (clock += lists >= 2 ? 250 : 0)
+  const { signal } = new AbortController()
+  const own: Io = { ...io, connect, now, interruption: () => signal, pause: never }
+  t.equal(await run(own, ['switch-over', 'there:1', '--endpoints=source:1', '--catch-up-timeout=10s']), 1)
+  t.match(err(), /did not catch up within --catch-up-timeout/)
+  t.ok(clock > 10_000 && clock < 15_000, `it gave up at ${clock} ms on the test's clock`)
+})
