@@ -1,7 +1,7 @@
 import type { ConnectionOptions } from 'node:tls'
 import type { ConnectOptions } from '../connection.js'
 import { readTls } from '../tlsFiles.js'
-import { causeOf, speaksTls, wantsCertificate } from './causes.js'
+import { causeOf, speaksNoTls, speaksTls, wantsCertificate } from './causes.js'
 import { placeOf, type Place } from './place.js'
 import { isHttp2, probe, type Probe } from './probe.js'
 
@@ -35,6 +35,10 @@ async function reasonAt(endpoint: string, asked: Asked, timeoutMs: number): Prom
 async function secureCause(place: Place, asked: Asked, timeoutMs: number): Promise<string> {
   const found = await probe(place, tlsOptions(place, asked), timeoutMs)
   if (found.kind === 'failed') return causeOf(found.error, place, hasCertificate(asked))
+  if (found.kind === 'noHandshake') {
+    const plain = await probe(place, null, timeoutMs)
+    if (plain.kind === 'answered' && isHttp2(plain.first)) return speaksNoTls(place)
+  }
   // After TLS 1.3 has shaken hands, who shows no certificate is hung up on without a word by some.
   if (found.kind === 'answered' && found.first.length === 0 && !hasCertificate(asked)) return wantsCertificate
   return generalCause(found, asked)
@@ -57,7 +61,7 @@ function generalCause(found: Probe, { dialTimeoutMs }: Asked): string {
     return `no answer within ${dialTimeoutMs} ms; is the address right, and does a firewall let it through?`
   if (found.kind === 'answered' && isHttp2(found.first))
     return `it was not connected within ${dialTimeoutMs} ms, but answers now; try again`
-  return 'the program listening there is not a kvorum or etcd server'
+  return 'the program listening there is not a kvorum or etcd server, or this is its peer port and not its client port'
 }
 
 const hasCertificate = ({ tls }: Asked): boolean => tls !== null && tls.certFile !== ''

@@ -4,7 +4,11 @@ import type { Place } from './place.js'
 
 /** How far a server lets somebody come who begins to speak HTTP/2. */
 export type Probe =
-  { readonly kind: 'failed'; readonly error: NodeJS.ErrnoException } | { readonly kind: 'late' } | Answered
+  | { readonly kind: 'failed'; readonly error: NodeJS.ErrnoException }
+  | { readonly kind: 'late' }
+  /** It hung up before the TLS handshake was complete. */
+  | { readonly kind: 'noHandshake' }
+  | Answered
 
 export interface Answered {
   readonly kind: 'answered'
@@ -28,9 +32,15 @@ export function probe(place: Place, tls: ConnectionOptions | null, timeoutMs: nu
       resolve(outcome)
     }
     const late = setTimeout(() => done({ kind: 'late' }), timeoutMs)
-    socket.once(tls === null ? 'connect' : 'secureConnect', () => socket.write(GREETING))
+    let isOpen = false
+    socket.once(tls === null ? 'connect' : 'secureConnect', () => {
+      isOpen = true
+      socket.write(GREETING)
+    })
     socket.once('data', (first: Buffer) => done({ kind: 'answered', first }))
-    socket.once('end', () => done({ kind: 'answered', first: Buffer.alloc(0) }))
+    socket.once('end', () =>
+      done(isOpen ? { kind: 'answered', first: Buffer.alloc(0) } : { kind: 'noHandshake' }),
+    )
     socket.on('error', error => done({ kind: 'failed', error }))
   })
 }
