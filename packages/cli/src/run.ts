@@ -82,6 +82,14 @@ export const COMMANDS: readonly Command[] = [
 /** Words that people know a command by, beside its name. */
 const SAME: Readonly<Record<string, string>> = { compact: 'compaction' }
 
+/** What other stores and shells call a command. The nearest spelling would mislead: for `set`, it is `get`. */
+const ELSEWHERE: ReadonlyMap<string, string> = new Map([
+  ['set', 'put'],
+  ['delete', 'del'],
+  ['rm', 'del'],
+  ...['ls', 'list', 'keys'].map(word => [word, "get --prefix --keys-only ''"] as const),
+])
+
 /** Runs one command line; resolves to the status of the process. */
 export async function run(io: Io, given: readonly string[]): Promise<number> {
   const one = flagsLast(given, 1)
@@ -133,11 +141,15 @@ function unknown(io: Io, first: string, second: string): number {
     return DONE
   }
   const typed = family.length > 0 ? `${first} ${second}` : first
-  const near = suggestion(
-    typed,
-    COMMANDS.map(({ name }) => name),
-    name => `kvorum ${name}`,
-  )
+  const meant = ELSEWHERE.get(typed)
+  const near =
+    meant !== undefined
+      ? ` Did you mean kvorum ${meant}?`
+      : suggestion(
+          typed,
+          COMMANDS.map(({ name }) => name),
+          name => `kvorum ${name}`,
+        )
   io.say(`Error: unknown command "${typed}".${near === '' ? ' kvorum --help lists them.' : near}`)
   return FAILED
 }

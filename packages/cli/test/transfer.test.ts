@@ -101,3 +101,13 @@ t.test('export waits for a slow reader, and never prints much at once', async t 
   t.equal(total, 8 * 100_024)
   t.ok(most < 200_000, `${most} bytes waited`)
 })
+
+t.test('the word that other stores use for a command names the right one', async t => {
+  const rows = { set: 'put', delete: 'del', rm: 'del', ls: "get --prefix --keys-only ''" }
+  for (const [word, command] of Object.entries(rows))
+    t.match(await play([word, 'k']), {
+      status: 1,
+      err: `Did you mean kvorum ${command}?`,
+      calls: { length: 0 },
+    })
+})
