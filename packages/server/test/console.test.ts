@@ -112,3 +112,11 @@ t.test('it can be switched off, and the list of hosts covers it', async t => {
   t.equal((await fetch(`${strict.url}/console`)).status, 421)
   t.match(await raw(`${strict.url}/console`, { host: 'kv.example' }), { status: 200 })
 })
+
+t.test('the address with a slash at its end leads to the page', async t => {
+  await using server = await running()
+  const answer = await fetch(`${server.url}/console/`)
+  t.equal(answer.status, 200)
+  t.equal(answer.url, `${server.url}/console`)
+  await answer.arrayBuffer()
+})

@@ -10,6 +10,7 @@ const FOREIGN = 'The console answers only its own page.\n'
 
 /** The page, and what it has to know of this server before it asks for anything else. It changes nothing by itself. */
 export function addConsole(app: FastifyInstance, mode: ConsoleMode): void {
+  app.get('/console/', (_request, reply) => reply.redirect('../console'))
   if (mode === 'off') {
     app.get('/console', (_request, reply) => refuse(reply, 404, OFF))
     return
