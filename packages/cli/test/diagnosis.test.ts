@@ -27,3 +27,7 @@ t.test('a server without TLS that hangs up on a handshake is not said to want a 
   const address = await serving(t, (socket, first) => socket.end(first.includes('HTTP/2.0') ? settings : ''))
   t.match(await causeAt(`https://${address}`), `it does not use TLS; use http://${address}`)
 })
+
+t.test('an impossible port is named with its endpoint', async t => {
+  t.match(await causeAt('127.0.0.1:99999'), '(127.0.0.1:99999: this is not a valid host and port)')
+})

@@ -26,6 +26,7 @@ export async function diagnose(asked: Asked): Promise<string> {
 
 async function reasonAt(endpoint: string, asked: Asked, timeoutMs: number): Promise<string> {
   const place = placeOf(endpoint, asked.tls)
+  if (place === null) return `${endpoint}: this is not a valid host and port`
   const cause = place.isSecure
     ? await secureCause(place, asked, timeoutMs)
     : await plainCause(place, asked, timeoutMs)

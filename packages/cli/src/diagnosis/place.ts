@@ -13,13 +13,16 @@ export interface Place {
 
 const PORT = 2379
 
-export function placeOf(endpoint: string, tls: TlsFiles | null): Place {
+/** Null: no host or port can be written like this. */
+export function placeOf(endpoint: string, tls: TlsFiles | null): Place | null {
   const [, secure, socketPath] = /^unix(s?):\/\/(.+)$/.exec(endpoint) ?? []
   if (socketPath !== undefined)
     return { host: '', port: 0, socketPath, isSecure: secure === 's', address: socketPath }
   const [, scheme] = /^(https?):/.exec(endpoint) ?? []
   const isSecure = scheme === undefined ? tls !== null : scheme === 'https'
-  const url = new URL(scheme === undefined ? `http://${endpoint}` : endpoint)
+  const href = scheme === undefined ? `http://${endpoint}` : endpoint
+  if (!URL.canParse(href)) return null
+  const url = new URL(href)
   // The usual port of a scheme is left out of a URL, also where it was written.
   const [, written] = /:(\d+)\/?$/.exec(endpoint) ?? []
   const port = Number(written ?? PORT)
