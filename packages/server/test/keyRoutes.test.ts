@@ -208,7 +208,7 @@ t.test('what is not understood is refused, and says why', async t => {
     ['DELETE', '', 'POST'],
   ] as const) {
     const answer = await ask(server, method, path)
-    refused(t, answer, 405, 'methodNotAllowed', /\/kv\/<key>/)
+    refused(t, answer, 405, 'methodNotAllowed', /\/kv\/<key>, write it with PUT/)
     t.equal(answer.headers.get('allow'), allow)
   }
   t.equal((await ask(server, 'GET', '/a')).text, '1', 'nothing of it has written')

@@ -15,7 +15,7 @@ export const QUERY = {
   keys: described(flag, 'With `prefix`: the keys without their values.'),
   limit: described(
     optional(whole(1, PAGE_KEYS_MAX), PAGE_KEYS),
-    'With `prefix`: the maximum number of keys per page. A page also ends after 1 MiB, or at the end of a shard.',
+    'With `prefix`: the maximum number of keys per page. A page also ends after 1 MiB.',
   ),
   cursor: described(
     optional(text(/./, 'the cursor from a previous response'), null),

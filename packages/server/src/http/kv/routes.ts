@@ -75,7 +75,8 @@ function addRefusal(app: FastifyInstance, url: string, served: readonly Operatio
 
 const SERVICE_PLACES =
   'Services are at /services, the instances of a service at /services/<name>, and a single instance at /services/<name>/<id>.'
-const PLACES = 'Keys are at /kv/<key>, all keys at /kv/?prefix, and transactions are sent to /kv.'
+const PLACES =
+  'Read a key with GET /kv/<key>, write it with PUT, list keys with GET /kv/?prefix, and send transactions with POST /kv.'
 
 async function respond(
   shared: Shared,
