@@ -118,7 +118,7 @@ t.test('everything is within reach of the keyboard', async t => {
     if (met.at(-1) === 'n3, serving, follower') break
   }
   t.strictSame(met.slice(0, 13), [
-    'To the content',
+    'Skip to content',
     'kvorum',
     'Colours',
     'Overview',

@@ -43,6 +43,6 @@ export async function askJson<Value>(path: string, question: Question = {}): Pro
   try {
     return (await response.json()) as Value
   } catch {
-    throw new Refusal('gone', 'The answer ended in the middle.')
+    throw new Refusal('gone', 'The response was cut off.')
   }
 }

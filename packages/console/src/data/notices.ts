@@ -67,7 +67,7 @@ function underWay(
   if (ids.length === 0) return []
   const [noun, verb] = ids.length === 1 ? ['Shard', 'is'] : ['Shards', 'are']
   const which = ids.length > NAMED_MAX ? counted(ids.length, 'shard') : `${noun} ${listText(ids)}`
-  return [ofCluster('info', `${which} ${verb} being ${doing}.`, 'Reads and writes go on meanwhile')]
+  return [ofCluster('info', `${which} ${verb} being ${doing}.`, 'Reads and writes continue')]
 }
 
 export interface Verdict {

@@ -45,7 +45,7 @@ export function App() {
   return (
     <>
       <a class="skip" href="#content" onClick={skip}>
-        To the content
+        Skip to content
       </a>
       <header>
         <a class="brand" href={hrefOf('')}>
@@ -70,7 +70,7 @@ export function App() {
           <LogIn reason={UNKNOWN_USER} />
         ) : now.trouble?.kind === 'denied' && OF_CLUSTER.includes(title) ? (
           <p>
-            Your user may not see the cluster: that takes the role root. What it may read is under{' '}
+            Your user may not see the cluster: that requires the role root. The keys it can read are under{' '}
             <a href={hrefOf('keys')}>Keys</a>.
           </p>
         ) : (

@@ -15,7 +15,7 @@ interface EventListProps {
 
 /** Newest first. */
 export function EventList({ report, happenings, isBrief = false }: EventListProps) {
-  if (happenings.length === 0) return <p>Nothing has been told yet.</p>
+  if (happenings.length === 0) return <p>No events yet.</p>
   const today = day.format(new Date())
   return (
     <ol class="events">

@@ -50,8 +50,8 @@ export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
       <History revision={revision} found={found} goTo={goTo} />
       {refusal?.kind === 'compacted' ? (
         <p>
-          Revision {countText(revision)} has been compacted: what the key was then is no longer known, nor
-          anything older.
+          Revision {countText(revision)} has been compacted: this version and older ones are no longer
+          available.
         </p>
       ) : (
         refusal !== null && <Refused refusal={refusal} again={again} />
@@ -147,7 +147,7 @@ function History({ revision, found, goTo }: HistoryProps) {
 const About = ({ found }: { found: Version }) => (
   <p>
     Version {countText(found.version)}, written at revision {countText(found.revision)}
-    {found.version > 1 && `; made at revision ${countText(found.created)}`}
+    {found.version > 1 && `; created at revision ${countText(found.created)}`}
     {found.lease !== null && (
       <>
         {'; ends with lease '}

@@ -54,13 +54,13 @@ function KeyList({ prefix, chosen }: { prefix: string; chosen: string | null }) 
     signal => readKeys(readKey(prefix), cursor, signal),
     [prefix, cursor],
   )
-  if (UNREACHABLE.test(prefix)) return <p>Browsers cannot ask for this prefix. Write one more letter.</p>
+  if (UNREACHABLE.test(prefix)) return <p>Browsers cannot request this prefix. Type one more character.</p>
   if (refusal !== null) return <Refused refusal={refusal} again={again} />
   if (value === null) return <p>{isLoading ? 'Reading…' : ''}</p>
   return (
     <section aria-label="Keys" aria-busy={isLoading}>
       {value.keys.length === 0 ? (
-        <p>There are no keys{prefix === '' ? '' : ' that begin so'}.</p>
+        <p>There are no keys{prefix === '' ? '' : ' with this prefix'}.</p>
       ) : (
         <ul class="keys">
           {value.keys.map(writtenKey).map(name => (

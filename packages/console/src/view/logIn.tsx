@@ -6,7 +6,7 @@ import { session } from '../data/session.js'
 import { fieldsOf } from './fields.js'
 import { useStore } from './hooks.js'
 
-export const UNKNOWN_USER = 'This cluster answers only users that it knows.'
+export const UNKNOWN_USER = 'This cluster requires authentication.'
 
 /** A name and a password, for a token that this tab keeps. */
 export function LogIn({ reason }: { reason: string }) {

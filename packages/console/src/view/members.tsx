@@ -35,7 +35,7 @@ function Card({ member, report, isConnected }: CardProps) {
         {member.id === report.answeredBy && ', serves this page'}
       </p>
       {own === null ? (
-        <p>{member.silence === '' ? 'It tells nothing of itself.' : sentence(member.silence)}</p>
+        <p>{member.silence === '' ? 'This member has not reported its status.' : sentence(member.silence)}</p>
       ) : (
         <>
           {own.problems.length > 0 && <p>{sentence(own.problems.join('; '))}</p>}

@@ -19,7 +19,7 @@ export function NewKey({ prefix, written }: { prefix: string; written: () => voi
     const key = readKey(field('key'))
     try {
       if (!(await writeKey(key, utf8(field('value')), 0))) {
-        setProblem('There is such a key already.')
+        setProblem('This key already exists.')
         return
       }
     } catch (error) {

@@ -12,7 +12,7 @@ export function Shards({ watched: { report } }: ViewProps) {
   if (report === null) return null
   const all = shardRowsOf(report)
   const shown = matchingShards(all, words)
-  if (all.length === 0) return <p>This member does not know the shards at present.</p>
+  if (all.length === 0) return <p>This member cannot list the shards right now.</p>
   return (
     <>
       <div class="controls">

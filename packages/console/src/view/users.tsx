@@ -13,12 +13,12 @@ export function Users() {
     <>
       <p>
         {isOn
-          ? 'The cluster answers only users that it knows.'
+          ? 'Authentication is on: clients must log in.'
           : 'Anybody who reaches the cluster may do everything: authentication is off.'}
       </p>
       {users.length === 0 && roles.length === 0 && (
         <p>
-          There are no users and no roles. <code>kvorum user</code> and <code>kvorum role</code> make them.
+          There are no users and no roles. <code>kvorum user</code> and <code>kvorum role</code> create them.
         </p>
       )}
       <Table
