@@ -36,13 +36,26 @@ export function startProgress(io: Io, unit: string, { beside = false } = {}): Pr
       if (now < due) return
       due = now + DRAW_MS
       isDrawn = true
-      screen.write(`${CLEARED}${progressText(unit, done, now - begun).slice(0, screen.size().columns - 1)}`)
+      const { columns } = screen.size()
+      const line = barOf(done, columns) + progressText(unit, done, now - begun)
+      screen.write(CLEARED + line.slice(0, columns - 1))
     },
     clear: () => {
       if (isDrawn) screen.write(CLEARED)
       isDrawn = false
     },
   }
+}
+
+const BAR_CELLS = 24
+/** In a narrower window, the bar would cut off the figures. */
+const BAR_FROM_COLUMNS = 80
+
+/** Empty if it is not known how much there is. */
+function barOf({ share }: Done, columns: number): string {
+  if (share === undefined || columns < BAR_FROM_COLUMNS) return ''
+  const filled = share > 0 ? Math.floor(Math.min(share, 1) * BAR_CELLS) : 0
+  return `[${'#'.repeat(filled).padEnd(BAR_CELLS, '-')}] `
 }
 
 /** Such as `12 MB, 3.1 MB/s, 40 %, 6 s left`. */

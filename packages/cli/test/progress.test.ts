@@ -17,11 +17,11 @@ t.test('amount, rate, share and time left, as far as they are known', async t =>
 })
 
 /** A command at a terminal whose clock goes on by a second at each look. */
-function atScreen(io: Io, hasOutput = false) {
+function atScreen(io: Io, hasOutput = false, columns = 30) {
   const drawn: string[] = []
   let clock = 0
   const screen: Screen = {
-    size: () => ({ columns: 30, rows: 24 }),
+    size: () => ({ columns, rows: 24 }),
     hasColours: false,
     write: text => void drawn.push(text),
     onResize: () => () => undefined,
@@ -37,6 +37,16 @@ t.test('one line that is written over, no wider than the terminal, and taken awa
   progress.clear()
   progress.clear()
   t.strictSame(drawn, ['\r\x1b[K123456 keys, 123456/s, 50 %, ', '\r\x1b[K'])
+})
+
+t.test('a bar, if the window has room for it and the total is known', async t => {
+  const { io, drawn } = atScreen(record().io, false, 80)
+  const progress = startProgress(io, 'keys')
+  for (const share of [0, 0.25, 1.01, undefined]) progress.tell({ amount: 6, share })
+  t.strictSame(
+    drawn.map(line => line.slice('\r\x1b[K'.length, line.indexOf('6 keys'))),
+    ['[------------------------] ', '[######------------------] ', '[########################] ', ''],
+  )
 })
 
 t.test('an export shows it on the standard error, unless its lines are shown there', async t => {
