@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { ClientProcess } from './clients/clientProcess.js'
-import { LIBRARIES, type LibraryName } from './clients/library.js'
+import { keyOf, LIBRARIES, type LibraryName } from './clients/library.js'
 import type { Load, Outcome } from './clients/program.js'
 import { isInstalled, type Cluster, type System } from './cluster.js'
 import { Clusters } from './clusters.js'
@@ -18,6 +18,7 @@ const USAGE = `npm run bench:client -- [options]
   --etcd PATH         the etcd to compare with, or its folder; by default the first one on the PATH
   --loads LIST        put:256,read:256,put:1,read:1
   --nodes N           of each cluster (3)
+  --shards N          of kvorum's cluster, up to 100 (1)
   --rounds N          turns of each load with each library; the report has the medians (3)
   --seconds N         measured part of one turn (4)
   --warmup N          seconds before it (2)`
@@ -28,12 +29,15 @@ const { values } = parseArgs({
     etcd: { type: 'string' },
     loads: option('put:256,read:256,put:1,read:1'),
     nodes: option('3'),
+    shards: option('1'),
     rounds: option('3'),
     seconds: option('4'),
     warmup: option('2'),
     help: { type: 'boolean', default: false },
   },
 })
+
+const KEYS = 10_000
 
 type Turn = Outcome & { readonly nodesCpuMicros: number }
 
@@ -65,12 +69,23 @@ async function openSides(clusters: Clusters): Promise<Side[]> {
   for (const name of Object.keys(LIBRARIES) as LibraryName[]) {
     const { system } = LIBRARIES[name]
     if (!isInstalled(system)) continue
-    const cluster = running.get(system) ?? (await clusters.start({ system, nodes: Number(values.nodes) }))
+    const cluster =
+      running.get(system) ??
+      (await clusters.start({ system, nodes: Number(values.nodes), flags: flagsOf(system) }))
     running.set(system, cluster)
     const endpoints = Array.from({ length: cluster.size }, (_, at) => `http://127.0.0.1:${cluster.port(at)}`)
     sides.push({ name, cluster, client: await ClientProcess.start(name, endpoints), turns: new Map() })
   }
   return sides
+}
+
+function flagsOf(system: System): string[] {
+  const shards = Number(values.shards)
+  if (!Number.isInteger(shards) || shards < 1 || shards > 100) throw new Error('--shards must be 1 to 100')
+  if (system !== 'ours' || shards === 1) return []
+  const keys = Array.from({ length: KEYS }, (_, at) => keyOf(at)).sort()
+  const starts = Array.from({ length: shards - 1 }, (_, at) => keys[Math.floor(((at + 1) * KEYS) / shards)])
+  return [`--initial-split-keys=${starts.join()}`]
 }
 
 async function takeTurn({ name, cluster, client, turns }: Side, load: string): Promise<void> {
@@ -92,7 +107,7 @@ function loadOf(text: string, seconds: string): Load {
     request: request as Load['request'],
     inFlight: Number(inFlight),
     measureMs: Number(seconds) * 1000,
-    keys: 10_000,
+    keys: KEYS,
     valueBytes: 256,
   }
 }
@@ -122,7 +137,7 @@ function report(sides: readonly Side[], loads: readonly string[]): string {
   )
   const systems = [...new Set(sides.map(({ name }) => LIBRARIES[name].system))].map(versionOf)
   return [
-    `${machineLine()}. ${systems.join(' and ')}; nodes of each: ${values.nodes}.`,
+    `${machineLine()}. ${systems.join(' and ')}; nodes of each: ${values.nodes}; shards: ${values.shards}.`,
     markdownTable(['load', 'client', ...head], rows),
     `${LIBRARIES.kvorum.title} divided by`,
     markdownTable(['load', 'client', ...head], ratios),

@@ -8,8 +8,11 @@ export interface Library {
   get(key: string): Promise<unknown>
 }
 
+export const keyOf = (number: number): string => `bench/${number}`
+
 export const LIBRARIES = {
   kvorum: { title: "kvorum's client", system: 'ours', open: ours({}) },
+  plain: { title: "kvorum's client, exactlyOnce: false", system: 'ours', open: ours({ exactlyOnce: false }) },
   alone: {
     title: "kvorum's client, pipelining: false",
     system: 'ours',

@@ -1,5 +1,5 @@
 import { median } from '../table.js'
-import { LIBRARIES, type LibraryName } from './library.js'
+import { keyOf, LIBRARIES, type LibraryName } from './library.js'
 
 /**
  * A program that does nothing but call: started by clientProcess.ts, with a library's name and the endpoints as arguments. Each
@@ -36,7 +36,7 @@ async function carryOut(load: Load): Promise<Outcome> {
   let [isOver, failed] = [false, 0]
   const lane = async (): Promise<void> => {
     while (!isOver) {
-      const key = `bench/${Math.floor(Math.random() * load.keys)}`
+      const key = keyOf(Math.floor(Math.random() * load.keys))
       const begun = performance.now()
       try {
         await (load.request === 'put' ? library.put(key, value) : library.get(key))
