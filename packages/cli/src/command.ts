@@ -15,6 +15,8 @@ export interface Command {
   /** What follows the name in the first line of help. */
   readonly usage: string
   readonly summary: string
+  /** More lines for `--help`. */
+  readonly details?: string
   readonly flags: FlagTable
   /** The status of the process. Rejects where a request fails. */
   execute(io: Io, argv: readonly string[]): Promise<number>

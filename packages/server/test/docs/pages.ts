@@ -25,16 +25,24 @@ export async function generatedPages(): Promise<Page[]> {
   for (const path of paths) {
     const text = readFileSync(path, 'utf8')
     if (text.search(GENERATED) === -1) continue
-    const filled = text.replaceAll(GENERATED, (_, begin: string, name: string, end: string) => {
-      const print = TABLES[name]
-      if (print === undefined) throw new Error(`${path}: there is no table ${name}`)
-      return `${begin}\n${print()}\n\n${end}`
-    })
-    pages.push({ path, text, fresh: await formatted(filled, path) })
+    pages.push({ path, text, fresh: await formatted(await filled(text, path), path) })
   }
   const path = join(ROOT, 'deploy/observe/grafana/dashboard.json')
   const fresh = await formatted(JSON.stringify(dashboard()), path)
   return [...pages, { path, text: readFileSync(path, 'utf8'), fresh }]
+}
+
+async function filled(page: string, path: string): Promise<string> {
+  const tables = new Map<string, string>()
+  for (const [, , name = ''] of page.matchAll(GENERATED)) {
+    const print = TABLES[name]
+    if (print === undefined) throw new Error(`${path}: there is no table ${name}`)
+    tables.set(name, await print())
+  }
+  return page.replaceAll(
+    GENERATED,
+    (_, begin: string, name: string, end: string) => `${begin}\n${tables.get(name)}\n\n${end}`,
+  )
 }
 
 const formatted = async (text: string, path: string): Promise<string> =>
