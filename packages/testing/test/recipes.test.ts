@@ -130,3 +130,25 @@ t.test('transact runs again if its own revision is compacted, but not for any ot
     await t.rejects(readOld, { code: 'ERR_KV_COMPACTED' })
   })
 })
+
+t.test('an instance that is updated during an outage stays registered', async t => {
+  await simulate({ seed: 1 }, async ({ db, clock, faults }) => {
+    const registration = await db.register('api', { address: 'a:1' }, { ttl: 5 })
+    for (const node of faults.nodes) faults.pause(node)
+    await clock.sleep(6_000)
+    const updated = registration.update({ address: 'a:2' }).catch(() => undefined)
+    await clock.sleep(9_000)
+    faults.heal()
+    await updated
+    await clock.sleep(30_000)
+    t.match((await db.instances('api').next()).value, [{ address: 'a:2' }])
+  })
+})
+
+t.test('of concurrent updates of an instance, the last one wins', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const registration = await db.register('api', { address: 'a:1' })
+    await Promise.all([2, 3, 4, 5, 6, 7].map(port => registration.update({ address: `a:${port}` })))
+    t.match((await db.instances('api').next()).value, [{ address: 'a:7' }])
+  })
+})

@@ -75,6 +75,8 @@ export class Registration {
   #instance: Instance
   #lease: Lease | null = null
   #running: Promise<void> | null = null
+  /** Resolves when all writes so far have finished or failed. */
+  #writing: Promise<void> = Promise.resolve()
 
   /** @internal */
   constructor(
@@ -97,11 +99,11 @@ export class Registration {
     return this
   }
 
-  /** Replaces the data of the instance. */
+  /** Replaces the data of the instance. Even if it rejects, the new data is used whenever the instance is registered again. */
   async update(instance: Instance): Promise<void> {
     instanceFor(instance, this.#check)
     this.#instance = instance
-    if (this.#lease !== null) await this.#put(this.#lease)
+    await this.#inTurn(() => this.#put(this.#lease!))
   }
 
   /** Deregisters the instance. */
@@ -118,12 +120,21 @@ export class Registration {
   async #register(): Promise<void> {
     const lease = await leaseFor(this.#db, this.#ttl, this.#closing.signal)
     try {
-      await this.#put(lease)
-      this.#lease = lease
+      await this.#inTurn(async () => {
+        await this.#put(lease)
+        this.#lease = lease
+      })
     } catch (error) {
       await lease.revoke().catch(() => undefined)
       throw error
     }
+  }
+
+  /** One write at a time: a late one could bring back older data, or attach the key to a lease that is no longer renewed. */
+  #inTurn(write: () => Promise<void>): Promise<void> {
+    const written = this.#writing.then(write)
+    this.#writing = written.catch(() => undefined)
+    return written
   }
 
   async #put(lease: Lease): Promise<void> {
