@@ -152,3 +152,16 @@ t.test('of concurrent updates of an instance, the last one wins', async t => {
     t.match((await db.instances('api').next()).value, [{ address: 'a:7' }])
   })
 })
+
+t.test('a job whose release fails is given back once the cluster can be reached', async t => {
+  await simulate(ONE_NODE, async ({ db, connect, faults }) => {
+    const queue = db.queue('mail', { ttl: 30 })
+    await queue.add('letter')
+    const job = await queue.take()
+    faults.crash('node-1')
+    await t.rejects(job.release())
+    faults.heal()
+    t.equal((await connect().queue('mail').take()).text(), 'letter')
+    t.equal(job.signal.aborted, false, 'its lease is still renewed')
+  })
+})

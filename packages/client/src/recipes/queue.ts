@@ -9,7 +9,7 @@ import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
-import { compare, op, type Comparison, type TxnResult } from '../txn.js'
+import { compare, op, type Comparison, type Txn, type TxnResult } from '../txn.js'
 import { nextChange } from './changes.js'
 import { folderOf, leaseFor, untilKnown } from './place.js'
 
@@ -136,13 +136,8 @@ export class Queue {
     { signal }: Lease,
   ): Promise<void> {
     if (!(await claiming.then(() => true, isIndeterminate))) return
-    const { clock } = this.#db
     const txn = { compares: [compare.value({ key }, '=', token)], success: [op.delete(key)] }
-    for (let failures = 1; ; failures++) {
-      const result = await this.#db.txn(txn, { signal }).catch(() => null)
-      if (result !== null) return
-      await sleep(clock, backoffMs(RETRY_DEFAULT, failures, clock.random()), signal)
-    }
+    await untilApplied(this.#db, txn, signal)
   }
 
   async #currentLease(): Promise<Lease> {
@@ -152,6 +147,16 @@ export class Queue {
     // Whoever asked at the same time may have a new one already.
     if (this.#lease === held) this.#lease = leaseFor(this.#db, this.#ttl)
     return this.#lease ?? this.#currentLease()
+  }
+}
+
+/** Sends a transaction that is safe to repeat until it is answered. Rejects only if the signal is aborted. */
+async function untilApplied(db: Keyspace, txn: Txn, signal: AbortSignal): Promise<void> {
+  const { clock } = db
+  for (let failures = 1; ; failures++) {
+    const result = await db.txn(txn, { signal }).catch(() => null)
+    if (result !== null) return
+    await sleep(clock, backoffMs(RETRY_DEFAULT, failures, clock.random()), signal)
   }
 }
 
@@ -206,10 +211,19 @@ export class Job {
     throw new KvorumError('ERR_KV_LOCK_LOST', 'this worker no longer holds the job, so it stays in the queue')
   }
 
-  /** Returns the job to the queue. Has no effect if it is already done. */
+  /**
+   * Returns the job to the queue. Has no effect if it is already done. If it rejects, the client keeps trying in the
+   * background.
+   */
   async release(): Promise<void> {
     const txn = { compares: [this.#isOurs], success: [op.delete(this.#claim.key)] }
-    await untilKnown(this.#db, txn, undefined)
+    try {
+      await untilKnown(this.#db, txn, undefined)
+    } catch (error) {
+      // The lease is shared with other jobs and stays alive, so the claim would never expire.
+      untilApplied(this.#db, txn, this.signal).catch(() => undefined)
+      throw error
+    }
   }
 
   get #isOurs(): Comparison {
