@@ -104,3 +104,16 @@ t.test(
     await until(() => claims.token === null, 'the claim is withdrawn')
   },
 )
+
+t.test('a take can be aborted while it waits for its lease', async t => {
+  const server = await FakeServer.start(t)
+  const client = await connect({ endpoints: server.endpoint })
+  t.teardown(() => client.close())
+  const enough = new AbortController()
+  server.unary('etcdserverpb.Lease/LeaseGrant', () => (enough.abort(new Error('enough')), 'silence'))
+  server.unary('etcdserverpb.KV/Range', ({ key }) => ({
+    header: HEADER,
+    kvs: String(key) === 'mail/jobs/' ? [JOB] : [],
+  }))
+  await t.rejects(client.queue('mail').take({ signal: enough.signal }), { message: 'enough' })
+})

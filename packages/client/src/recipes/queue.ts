@@ -105,7 +105,7 @@ export class Queue {
 
   /** Null: somebody else was quicker. */
   async #claim(entry: Entry, signal: AbortSignal | undefined): Promise<Job | null> {
-    const lease = await this.#currentLease()
+    const lease = await unlessAborted(this.#currentLease(), signal)
     signal?.throwIfAborted()
     const key = concatBytes(this.#taken, entry.key.subarray(this.#jobs.length))
     // Tells whose claim is there when the first answer has got lost.
