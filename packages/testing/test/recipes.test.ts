@@ -165,3 +165,21 @@ t.test('a job whose release fails is given back once the cluster can be reached'
     t.equal(job.signal.aborted, false, 'its lease is still renewed')
   })
 })
+
+t.test('an aborted wait for a lock does not wait long for a cluster that is silent', async t => {
+  await simulate(ONE_NODE, async ({ db, connect, clock, faults }) => {
+    const held = await connect().lock('l', { ttl: 60 })
+    const enough = new AbortController()
+    const waiting = db.lock('l', { ttl: 60, signal: enough.signal })
+    await clock.sleep(1_000)
+    faults.pause('node-1')
+    const abortedAt = clock.now()
+    enough.abort(new Error('enough'))
+    await t.rejects(waiting, { message: 'enough' })
+    t.ok(clock.now() - abortedAt < 2_000)
+    faults.heal()
+    await held.release()
+    await clock.sleep(1_000)
+    t.equal(await db.count({ prefix: 'l/' }), 0, 'it has left the line all the same')
+  })
+})

@@ -26,6 +26,8 @@ export interface Place {
 
 const TTL_DEFAULT = 10
 const AGAIN_MS = 100
+/** How long a caller whose wait has failed or was aborted waits for its key to be deleted. */
+const LEAVE_MS = 1_000
 
 /** Below it lie the keys of all who want the same: those of etcd's recipes. */
 export const folderOf = (what: string, name: Bytes): Uint8Array => concatBytes(bytesOf(what, name), utf8('/'))
@@ -53,12 +55,22 @@ export async function takePlace(
       )
     return { key, revision, lease }
   } catch (error) {
-    // What cannot be revoked now ends with its time.
-    await lease.revoke().catch(() => undefined)
+    await leave(db, lease)
     throw error
   } finally {
     unlink()
   }
+}
+
+/** A slow revocation goes on in the background. If it fails, the lease expires. */
+function leave(db: Keyspace, lease: Lease): Promise<void> {
+  return new Promise(resolve => {
+    const cancel = db.clock.timer(LEAVE_MS, resolve)
+    void lease
+      .revoke()
+      .then(resolve, () => resolve())
+      .finally(cancel)
+  })
 }
 
 async function join(
