@@ -183,3 +183,12 @@ t.test('an aborted wait for a lock does not wait long for a cluster that is sile
     t.equal(await db.count({ prefix: 'l/' }), 0, 'it has left the line all the same')
   })
 })
+
+t.test('leaders ends without an error when the client is closed', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const next = db.leaders('office').next()
+    await clock.sleep(1_000)
+    await db.close()
+    t.same(await next, { done: true, value: undefined })
+  })
+})

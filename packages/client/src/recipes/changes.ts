@@ -4,7 +4,7 @@ import type { Keyspace } from '../keyspace.js'
 
 /**
  * Waits until one of the keys changes from this revision on; or until the history is gone in which that would be told, and
- * then, too, they are to be looked at again.
+ * then, too, they are to be looked at again. False: the client was closed first.
  */
 export async function nextChange(
   db: Keyspace,
@@ -12,7 +12,7 @@ export async function nextChange(
   from: number,
   signal: AbortSignal | undefined,
   only?: 'put' | 'delete',
-): Promise<void> {
+): Promise<boolean> {
   const options = {
     from,
     ...(only === undefined ? {} : { only }),
@@ -20,9 +20,10 @@ export async function nextChange(
   }
   const changes = db.watch(keys, options).batches()
   try {
-    await changes.next()
+    return (await changes.next()).done !== true
   } catch (error) {
     if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error
+    return true
   } finally {
     await changes.return()
   }

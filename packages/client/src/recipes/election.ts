@@ -75,6 +75,6 @@ export async function* leadersOf(
       told = leader.modRevision
       yield leader
     }
-    await nextChange(db, leader ?? { prefix }, revision + 1, options.signal)
+    if (!(await nextChange(db, leader ?? { prefix }, revision + 1, options.signal))) return
   }
 }
