@@ -52,8 +52,11 @@ export class FreshChannel implements Channel {
     kind: CallKind,
     options: CarriedOptions = {},
   ): Promise<Response> {
-    if (!KV.has(method.path) || isIdle(method.path, request))
-      return this.#guide.unary(method, request, kind, options)
+    if (!KV.has(method.path) || isIdle(method.path, request)) {
+      const answer = this.#guide.unary(method, request, kind, options)
+      // A revocation deletes the keys of its lease.
+      return method.path === METHODS.leaseRevoke.path ? answer.then(this.#see) : answer
+    }
     const read = kind === 'read' ? localReadOf(method.path, request, options.maxAgeMs) : null
     if (read === null) return this.#current(method, request, kind, options)
     return this.#fresh(method, read, options)
@@ -166,12 +169,13 @@ export class FreshChannel implements Channel {
   /** What a watch has told of counts as seen, too. */
   stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>> {
     if (method.path !== METHODS.watch.path) return this.#transport.stream(method)
-    const decode = (bytes: Uint8Array): Response => {
-      const response = method.decode(bytes)
-      this.#revision = Math.max(this.#revision, revisionIn(response))
-      return response
-    }
+    const decode = (bytes: Uint8Array): Response => this.#see(method.decode(bytes))
     return this.#transport.stream({ ...method, decode })
+  }
+
+  readonly #see = <Response>(response: Response): Response => {
+    this.#revision = Math.max(this.#revision, revisionIn(response))
+    return response
   }
 }
 

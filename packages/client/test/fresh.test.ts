@@ -263,3 +263,13 @@ t.test('nor does it count as recent news from a majority', async t => {
   await retry()
   t.equal((await pair.db.range('k', { maxAgeMs: 50 })).revision, byAnotherClient)
 })
+
+t.test('keys that the client has deleted by revoking their lease are not read again', async t => {
+  const pair = await pairOf(t)
+  const { store, servers, db } = pair
+  for (const server of servers)
+    server.unary('etcdserverpb.Lease/LeaseRevoke', () => ({ header: { revision: ++store.revision } }))
+  freezeCopies(pair)
+  await db.revokeLease(7n)
+  t.equal((await db.range('k', { serializable: true })).revision, store.revision)
+})
