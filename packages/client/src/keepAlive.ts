@@ -52,6 +52,9 @@ export class KeepAlive {
   }
 
   add(renewal: Renewal): void {
+    const earlier = this.#entries.get(renewal.id)
+    // The servers grant an id again only after its lease has ended.
+    if (earlier !== undefined) this.#lose(earlier, `lease ${renewal.id} has expired or was revoked`)
     if (this.#stopped) throw closedError()
     if (this.#entries.size >= LEASES_MAX) {
       throw new KvorumError('ERR_KV_TOO_MANY_LEASES', `a client can keep at most ${LEASES_MAX} leases alive`)
@@ -68,18 +71,19 @@ export class KeepAlive {
     this.#running ??= this.#run()
   }
 
-  remove(id: bigint): void {
-    const entry = this.#entries.get(id)
-    if (entry === undefined) return
+  /** Leaves a later lease with the same id alone. */
+  remove(renewal: Renewal): void {
+    const entry = this.#entries.get(renewal.id)
+    if (entry?.renewal !== renewal) return
     entry.cancelTimer()
-    this.#entries.delete(id)
+    this.#entries.delete(renewal.id)
     if (this.#entries.size === 0) this.#cancelStreams()
   }
 
   async close(): Promise<void> {
     this.#stopped = true
     for (const { renewal } of this.#entries.values()) {
-      this.remove(renewal.id)
+      this.remove(renewal)
       renewal.closed()
     }
     this.#cancelStreams()
@@ -120,7 +124,7 @@ export class KeepAlive {
   }
 
   #lose(entry: Entry, text: string): void {
-    this.remove(entry.renewal.id)
+    this.remove(entry.renewal)
     entry.renewal.lost(new KvorumError('ERR_KV_LEASE_LOST', text))
   }
 

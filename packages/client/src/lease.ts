@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
 import { closedError, KvorumError } from './error.js'
-import type { KeepAlive } from './keepAlive.js'
+import type { KeepAlive, Renewal } from './keepAlive.js'
 
 export interface LeaseEvents {
   /**
@@ -16,6 +16,7 @@ export class Lease extends EventEmitter<LeaseEvents> {
   /** The granted time to live in seconds. The server may grant more than was requested. */
   readonly ttl: number
   readonly #keepAlive: KeepAlive
+  readonly #renewal: Renewal
   readonly #revoke: (id: bigint) => Promise<void>
   readonly #lost = new AbortController()
 
@@ -32,13 +33,14 @@ export class Lease extends EventEmitter<LeaseEvents> {
     this.ttl = ttl
     this.#keepAlive = keepAlive
     this.#revoke = revoke
-    keepAlive.add({
+    this.#renewal = {
       id,
       ttlMs: ttl * 1_000,
       heardAt: grantedAt,
       lost: error => this.#markLost(error),
       closed: () => this.abortSignal(closedError()),
-    })
+    }
+    keepAlive.add(this.#renewal)
   }
 
   /**
@@ -61,7 +63,7 @@ export class Lease extends EventEmitter<LeaseEvents> {
 
   /** Stops renewing the lease without revoking it. When its TTL runs out, it expires and its keys are deleted. */
   release(): void {
-    this.#keepAlive.remove(this.id)
+    this.#keepAlive.remove(this.#renewal)
   }
 
   /** Deletes the lease and every key attached to it. Also succeeds if the lease no longer exists. */
