@@ -17,10 +17,23 @@ export const TIMER_MAX_MS = 2 ** 31 - 1
 export const systemClock: Clock = {
   now: () => performance.now(),
   timer: (ms, callback) => {
+    if (ms > TIMER_MAX_MS) return longTimer(ms, callback)
     const timer = setTimeout(callback, ms)
     return () => clearTimeout(timer)
   },
   random: Math.random,
+}
+
+function longTimer(ms: number, callback: () => void): () => void {
+  let left = ms
+  let timer: NodeJS.Timeout
+  const wait = (): void => {
+    const part = Math.min(left, TIMER_MAX_MS)
+    left -= part
+    timer = setTimeout(left > 0 ? wait : callback, part)
+  }
+  wait()
+  return () => clearTimeout(timer)
 }
 
 /** Nobody else has it: a UUID, which follows from the clock's chance where that is not the system's. */
