@@ -277,6 +277,7 @@ export class KvorumClient extends Keyspace {
  * options are invalid, and with ERR_KV_NOT_CONNECTED if no server can be reached.
  */
 export async function connect(options: AnyConnectOptions): Promise<KvorumClient> {
+  checkNames('connect', options)
   options.signal?.throwIfAborted()
   const client = new KvorumClient(options)
   if (options.signal !== undefined) client.closeOnAbort(options.signal)

@@ -131,19 +131,27 @@ const NAMES = {
 /** One record of options serves calls of several kinds; to those that have no use for these they say nothing. */
 const SHARED: ReadonlySet<string> = new Set(['serializable', 'maxAgeMs', 'prevKv'])
 
-/** Throws where `given` is no record, or has a name that there is not. */
+/** Throws where `given` is no record, has a name that there is not, or a signal that is none. */
 export function checkNames(kind: keyof typeof NAMES, given: object): void {
   const names: Readonly<Record<string, true>> = NAMES[kind]
   if (typeof given !== 'object' || given === null || Array.isArray(given))
     throw invalid(`${TITLES[kind] ?? `the options of ${kind}`} must be an object, not ${shown(given)}`)
   const isOfCall = Object.hasOwn(names, 'timeoutMs')
   for (const [name, value] of Object.entries(given)) {
+    // A watch has no trouble with null.
+    if (name === 'signal' && (value !== null || kind !== 'watch')) checkSignal(value)
     if (Object.hasOwn(names, name) || value === undefined || (isOfCall && SHARED.has(name))) continue
     const known = Object.keys(names).join(', ')
     throw invalid(
       `${TITLES[kind] ?? `the options of ${kind}`} cannot have "${name}"; valid names are ${known}`,
     )
   }
+}
+
+/** By its shape, since it may come from another realm. */
+function checkSignal(given: unknown): void {
+  if (given === undefined || typeof (given as AbortSignal | null)?.addEventListener === 'function') return
+  throw invalid(`signal must be an AbortSignal, such as controller.signal, not ${shown(given)}`)
 }
 
 const TITLES: Partial<Record<keyof typeof NAMES, string>> = {
