@@ -21,7 +21,7 @@ export const text: Codec<string> = { encode: value => value, decode: fromUtf8 }
  */
 export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> => ({
   encode: value => {
-    const written = JSON.stringify(value) as string | undefined
+    const written = stringified(value)
     if (written === undefined) throw invalid('the value cannot be serialized as JSON')
     return written
   },
@@ -30,6 +30,16 @@ export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> =>
     return check === undefined ? (value as Value) : check(value)
   },
 })
+
+function stringified(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value)
+  } catch (error) {
+    // Bigints and circular structures. Anything else comes from the value's own `toJSON`.
+    if (!(error instanceof TypeError)) throw error
+    throw invalid(`the value cannot be serialized as JSON: ${error.message}`)
+  }
+}
 
 /** Names the key whose value is not what the program expects. */
 export function decoded<Value>(codec: Codec<Value>, name: string, stored: Uint8Array): Value {

@@ -36,7 +36,7 @@ export class Values<Value> {
     this.#codec = codec
   }
 
-  put(key: Bytes, value: Value, options: PutOptions & CallOptions = {}): Promise<PutResult> {
+  async put(key: Bytes, value: Value, options: PutOptions & CallOptions = {}): Promise<PutResult> {
     return this.#db.put(key, this.#codec.encode(value), options)
   }
 

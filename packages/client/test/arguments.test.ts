@@ -1,5 +1,5 @@
 import t from 'tap'
-import { compare, connect, op, type KvorumClient, type Txn } from '@kvorum/client'
+import { compare, connect, json, op, type KvorumClient, type Txn } from '@kvorum/client'
 import type { pb } from '@kvorum/protocol'
 import { Entry } from '#src/entry.js'
 import { FakeServer } from './fakeServer.js'
@@ -234,4 +234,18 @@ t.test('bytes that change after the call are sent as they were', async t => {
   await db.txn(txn)
   for await (const entry of pages) t.fail(entry.name)
   t.same(texts, ['a a', 'a a a a', 'a b', 'a'])
+})
+
+t.test('a value that is no JSON makes a typed put reject', async t => {
+  const server = await FakeServer.start(t)
+  const db = await connect({ endpoints: server.endpoint })
+  t.teardown(() => db.close())
+  const circle: unknown[] = []
+  circle.push(circle)
+  for (const value of [undefined, { lease: 1n }, circle])
+    await t.rejects(db.values(json()).put('k', value), {
+      code: 'ERR_KV_INVALID_ARGUMENT',
+      message: /as JSON/,
+    })
+  t.same(server.calls, [])
 })
