@@ -40,3 +40,11 @@ export function suggestion(
   const name = nearest(written, names)
   return name === null ? '' : ` Did you mean ${shown(name)}?`
 }
+
+/** Says which of the options `given` to `owner` is not among `names`; null: they all are. Undefined values do not count. */
+export function unknownOption(owner: string, given: object, names: readonly string[]): string | null {
+  const [name] =
+    Object.entries(given).find(([each, value]) => value !== undefined && !names.includes(each)) ?? []
+  if (name === undefined) return null
+  return `the options of ${owner} cannot have "${name}"; valid names are ${names.join(', ')}.${suggestion(name, names)}`
+}

@@ -3,6 +3,7 @@ import type { Cut } from '@kvorum/sim'
 import type { Cluster } from './cluster.js'
 import type { History } from './history.js'
 import type { Machine } from './machine.js'
+import { checkNames } from './optionNames.js'
 import type { RoadState } from './road.js'
 
 /**
@@ -55,6 +56,7 @@ export class Faults {
    * restart it.
    */
   crash(node: string, options: { readonly powerLoss?: boolean } = {}): void {
+    checkNames('crash', options, ['powerLoss'])
     const { powerLoss = false } = options
     this.#history.add(`${node} ${powerLoss ? 'loses power' : 'crashes'}`)
     this.#find(node).crash(powerLoss)
@@ -71,6 +73,7 @@ export class Faults {
    * they may talk to a leader that does not know it has been replaced.
    */
   isolate(node: string, options: { readonly clients?: boolean } = {}): void {
+    checkNames('isolate', options, ['clients'])
     const machine = this.#find(node)
     this.#history.add(`${node} is cut off`)
     this.#cutOff.add(machine)

@@ -4,6 +4,7 @@ import type { DrawnFaults } from './drawnFaults.js'
 import type { Faults } from './faults.js'
 import { refuseFakeTimers } from './fakeTimers.js'
 import { named } from './named.js'
+import { checkNames } from './optionNames.js'
 import type { SimulatedClock } from './simulatedClock.js'
 import { World } from './world.js'
 
@@ -88,6 +89,7 @@ const NODES_MAX = 9
 const FAULT_SETTINGS = ['crashEvery', 'isolateEvery', 'pauseEvery', 'lastsMax', 'lossChance'] as const
 
 function checked(options: SimulationOptions): Required<SimulationOptions> {
+  checkNames('simulate', options, ['seed', 'nodes', 'faults', 'secondsMax'])
   const { seed = Math.floor(Math.random() * 2 ** 32), nodes = 3, faults = false, secondsMax = 600 } = options
   const refuse = (what: string): never => {
     throw new KvorumError('ERR_KV_INVALID_ARGUMENT', what)
@@ -96,6 +98,9 @@ function checked(options: SimulationOptions): Required<SimulationOptions> {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
     refuse(`nodes must be 1 to ${NODES_MAX}, not ${nodes}`)
   if (!(secondsMax > 0)) refuse(`secondsMax must be above 0, not ${secondsMax}`)
+  if (typeof faults === 'object' && faults !== null) checkNames('faults', faults, FAULT_SETTINGS)
+  else if (typeof faults !== 'boolean')
+    refuse(`faults must be true, false or an object, not ${String(faults)}`)
   for (const name of FAULT_SETTINGS) {
     const value = typeof faults === 'object' ? (faults[name] ?? 0) : 0
     if (!Number.isFinite(value) || value < 0)

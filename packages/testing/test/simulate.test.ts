@@ -271,3 +271,15 @@ t.test('a simulated client never dials a real server', async t => {
     await t.rejects(db.hashKv('127.0.0.1:1'), { message: /is not one of the servers: node-1:2379/ })
   })
 })
+
+t.test('a misspelt option is refused with the name that was meant', async t => {
+  const refused = (message: RegExp) => ({ code: 'ERR_KV_INVALID_ARGUMENT', message })
+  const run = (options: object) => simulate({ nodes: 1, ...options }, async () => undefined)
+  await t.rejects(run({ fault: true }), refused(/cannot have "fault".* Did you mean faults\?/))
+  await t.rejects(run({ faults: { crashevery: 5 } }), refused(/Did you mean crashEvery\?/))
+  await t.rejects(run({ faults: 'all' }), refused(/faults must be true, false or an object/))
+  await simulate({ seed: 1, nodes: 1 }, async ({ faults }) => {
+    t.throws(() => faults.crash('node-1', { powerloss: true } as object), refused(/Did you mean powerLoss\?/))
+    t.throws(() => faults.isolate('node-1', { client: true } as object), refused(/Did you mean clients\?/))
+  })
+})
