@@ -57,6 +57,7 @@ export class World {
   }
 
   #connect(options: Parameters<Simulation['connect']>[0]): KvorumClient {
+    options?.signal?.throwIfAborted()
     const name = `client-${this.#clients.length + 1}`
     const { schedule, history } = this
     const parts = { schedule, history, random: this.#random.stream(name), state: this.#roads }
@@ -69,6 +70,7 @@ export class World {
       new Map(servers),
       true,
     )
+    if (options?.signal !== undefined) client.closeOnAbort(options.signal)
     this.#clients.push(client)
     return client
   }

@@ -283,3 +283,15 @@ t.test('a misspelt option is refused with the name that was meant', async t => {
     t.throws(() => faults.isolate('node-1', { client: true } as object), refused(/Did you mean clients\?/))
   })
 })
+
+t.test('the signal of a simulated client closes it', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ connect }) => {
+    const enough = new AbortController()
+    const { signal } = enough
+    const db = connect({ signal })
+    await db.put('k', 'v')
+    enough.abort(new Error('enough'))
+    await t.rejects(db.get('k'), { code: 'ERR_KV_CLOSED' })
+    t.throws(() => connect({ signal }), { message: 'enough' })
+  })
+})
