@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { KvorumError, type Logger } from '@kvorum/client'
-import { configOf, EmbeddedNode, temporaryFolder, type Flags } from './embeddedNode.js'
+import { checkNames, configOf, EmbeddedNode, temporaryFolder, type Flags } from './embeddedNode.js'
 import { MemoryNetwork } from './memoryNetwork.js'
 
 export interface ClusterOptions {
@@ -84,6 +84,7 @@ export class EmbeddedCluster {
  * rejects.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
+  checkNames('startCluster', options, ['nodes', 'directory', 'flags', 'logger'])
   const { nodes: count = 3, flags = {}, logger } = options
   if (!Number.isInteger(count) || count < 1)
     throw new KvorumError(

@@ -4,6 +4,7 @@ import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { KvorumClient, KvorumError, type Logger } from '@kvorum/client'
+import { unknownOption } from '@kvorum/model'
 import {
   createClusterNode,
   loadConfig,
@@ -199,10 +200,24 @@ function checkFileIsAlone(flags: Flags): void {
 }
 
 /**
+ * With a misspelt directory option, the data would go to a temporary directory and be deleted.
+ * @internal
+ */
+export function checkNames<Options extends object>(
+  owner: string,
+  given: Options,
+  names: readonly (keyof Options & string)[],
+): void {
+  const problem = unknownOption(owner, given, names)
+  if (problem !== null) throw new KvorumError('ERR_KV_INVALID_ARGUMENT', problem)
+}
+
+/**
  * Starts a node in this process. Like `kvorum server`, it forms a single-member cluster by default. Rejects with
- * ERR_KV_INVALID_ARGUMENT if the flags are invalid.
+ * ERR_KV_INVALID_ARGUMENT if the options or flags are invalid.
  */
 export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode> {
+  checkNames('startNode', options, ['dataDir', 'flags', 'logger'])
   const { flags = {}, logger, dataDir } = options
   const config = configOf({ ...flags, ...(dataDir === undefined ? {} : { 'data-dir': dataDir }) })
   const isTold = dataDir !== undefined || 'data-dir' in flags || 'config-file' in flags

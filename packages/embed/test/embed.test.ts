@@ -187,3 +187,10 @@ t.test('a cluster needs a whole number of nodes, and at least one', async t => {
     await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message: /at least 1/ })
   }
 })
+
+t.test('a misspelt directory option is refused, since the data would be discarded', async t => {
+  const node = startNode({ datadir: 'data' } as object).then(started => started.close())
+  await t.rejects(node, { code: 'ERR_KV_INVALID_ARGUMENT', message: /Did you mean dataDir\?/ })
+  const cluster = startCluster({ nodes: 1, dataDir: 'data' } as object).then(started => started.close())
+  await t.rejects(cluster, { code: 'ERR_KV_INVALID_ARGUMENT', message: /cannot have "dataDir".*directory/ })
+})
