@@ -54,7 +54,8 @@ export class RateLimiter {
     const { count, lease } = (await this.#countOn(client)) ?? (await this.#begin(client))
     if (count <= this.#limit) return { allowed: true, remaining: this.#limit - count, retryAfterSeconds: 0 }
     const { remaining } = await this.#db.leaseTimes(lease)
-    const seconds = Math.max(1, remaining)
+    // The servers round the remaining time down, and report -1 if the lease has just expired.
+    const seconds = Math.max(1, remaining + 1)
     this.#refuse(client, seconds)
     return refusal(seconds)
   }

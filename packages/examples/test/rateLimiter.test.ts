@@ -40,3 +40,15 @@ t.test('a limit that is none is refused', async t => {
       t.throws(() => new RateLimiter(db, { ...OPTIONS, ...wrong }), RangeError)
   })
 })
+
+t.test('whoever waits as long as they are told is let through', async t => {
+  await simulate({ seed: 4, nodes: 1 }, async ({ db, clock }) => {
+    const limiter = new RateLimiter(db, { limit: 1, windowSeconds: 10 })
+    await limiter.take('ann')
+    await clock.sleep(2_500)
+    const { retryAfterSeconds } = await limiter.take('ann')
+    t.equal(retryAfterSeconds, 8)
+    await clock.sleep(retryAfterSeconds * 1_000)
+    t.equal((await limiter.take('ann')).allowed, true)
+  })
+})
