@@ -165,6 +165,8 @@ export const LIMITS = {
   leadersAskedMax: 2_048,
   /** Keys of requests that are kept of one shard until it is told where its requests lie. */
   sampledKeysMax: 256,
+  /** How long a shard that seems quiet since it moved keeps its weight. Without an end, a load that stopped just then would count for ever. */
+  movedWeightMs: 86_400_000,
   /** Bytes of a key that a shard may be split at by itself: longer ones are cut off. */
   middleKeyBytesMax: 1_024,
   /** Votes asked for groups that are not here yet: of one group, and groups. */

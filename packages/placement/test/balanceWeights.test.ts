@@ -1,6 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { NO_WEIGHT, weightAfter, type BalanceCluster, type BalanceShard } from '@kvorum/placement'
+import {
+  NO_WEIGHT,
+  weightAfter,
+  weightMoved,
+  type BalanceCluster,
+  type BalanceShard,
+} from '@kvorum/placement'
 import { converge, id, node, plan, policy, shard } from './balanceCluster.js'
 
 const three = [node(1), node(2), node(3)]
@@ -109,4 +115,15 @@ t.test('a weight follows a lasting load, and nothing else', async t => {
   t.equal(unitsAfter(times(13, 4.1), times(30, 3.9)), 4, 'on a border')
   t.equal(unitsAfter(times(13, 5), times(13, 20)), 16)
   t.equal(unitsAfter(times(13, 5), times(13, 0.5)), 0)
+})
+
+t.test('a weight does not fall because the shard has moved', async t => {
+  const moved = weightMoved({ ...NO_WEIGHT, units: 4 }, 0)
+  /** One report every minute. */
+  const unitsAfter = (...reports: number[]): number =>
+    reports.reduce((weight, busy, at) => weightAfter(weight, busy, at * 60_000, 60_000), moved).units
+  t.equal(unitsAfter(5, 0, 0, 0), 4)
+  t.equal(unitsAfter(5, 5, 0, 0), 0, 'it was busy in its new place, too')
+  t.equal(unitsAfter(20, 20), 16, 'it may rise')
+  t.equal(unitsAfter(...Array.from({ length: 25 * 60 }, () => 0)), 0, 'not for ever')
 })

@@ -5,6 +5,7 @@ import {
   NO_WEIGHT,
   pointsOf,
   weightAfter,
+  weightMoved,
   type Heats,
   type MetaState,
   type Weight,
@@ -34,6 +35,8 @@ export interface ToldLoad extends ShardLoad {
   /** Since when it has had this epoch and few requests. */
   readonly quietSince: Millis
   readonly weight: Weight
+  /** The nodes of its replicas at the last look; null: there has been none. */
+  readonly places: string | null
 }
 
 export const createShardLoads = (): ShardLoads => ({
@@ -63,6 +66,7 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
   if (now < loads.due) return
   loads.due = now + balance.tellLoadsMs
   forget(turn, meta, balance.tellLoadsMs * STALE_AFTER)
+  noteMoves(turn, meta)
   const own = [...state.groups.values()].flatMap(group => loadOf(turn, group, bytesMax, balance))
   receiveLoads(turn, state.options.self, own)
   if (own.length > 0)
@@ -84,7 +88,7 @@ export function receiveLoads({ state, now }: Turn, leader: NodeId, loads: readon
     const quietSince =
       before !== undefined && requests <= busyRequests * QUIET_SHARE ? before.quietSince : now
     const weight = weightAfter(before?.weight ?? NO_WEIGHT, requests / busyRequests, now, hotForMs)
-    told.set(group, { ...load, at: now, quietSince, weight })
+    told.set(group, { ...load, at: now, quietSince, weight, places: before?.places ?? null })
     // Otherwise the balancer would know the leader only of shards that its own node has sent a request to.
     if (leader !== state.options.self && isReadElsewhere(state, group)) noteRemote(state, group, leader, true)
   }
@@ -95,6 +99,20 @@ function forget({ state, now }: Turn, meta: MetaState, staleMs: Millis): void {
   const epochs = new Map(meta.shards.shards.map(({ group, epoch }) => [group, epoch]))
   for (const { group, epoch, at } of told.values())
     if (epochs.get(group) !== epoch || now - at > staleMs) told.delete(group)
+}
+
+function noteMoves({ state, now }: Turn, meta: MetaState): void {
+  const { told } = state.loads
+  for (const { group, replicas } of meta.shards.shards) {
+    const load = told.get(group)
+    const places = replicas.map(({ node }) => node).join()
+    if (load === undefined || load.places === places) continue
+    told.set(group, {
+      ...load,
+      places,
+      weight: load.places === null ? load.weight : weightMoved(load.weight, now),
+    })
+  }
 }
 
 function loadOf(

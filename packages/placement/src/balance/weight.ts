@@ -1,4 +1,4 @@
-import type { Millis } from '@kvorum/model'
+import { LIMITS, type Millis } from '@kvorum/model'
 
 /**
  * How busy a shard is, for the balancer. It is coarse and slow to change on purpose: replicas must not follow every
@@ -9,17 +9,27 @@ export interface Weight {
   readonly units: number
   /** Since when the reports have not matched `units`; null: the last one did. */
   readonly offSince: Millis | null
+  /** When its replicas last moved; null: the reports have confirmed `units` since. */
+  readonly movedAt: Millis | null
 }
 
-export const NO_WEIGHT: Weight = { units: 0, offSince: null }
+export const NO_WEIGHT: Weight = { units: 0, offSince: null, movedAt: null }
+
+/**
+ * Reads that a replica serves by itself are not counted, so a shard that has moved to its readers seems quiet. If its weight
+ * fell, it would be exchanged for the next busy shard, be busy again, and so on for ever.
+ */
+export const weightMoved = (weight: Weight, now: Millis): Weight => ({ ...weight, movedAt: now })
 
 /** `busy` is the latest report, as a multiple of the requests from which a shard is busy. */
 export function weightAfter(weight: Weight, busy: number, now: Millis, steadyMs: Millis): Weight {
-  const { units } = weight
-  if (matches(units, busy)) return { units, offSince: null }
+  const { units, movedAt } = weight
+  const sinceMove = now - (movedAt ?? -Infinity)
+  if (matches(units, busy)) return { units, offSince: null, movedAt: sinceMove < steadyMs ? movedAt : null }
+  if (busy < units && sinceMove < LIMITS.movedWeightMs) return { units, offSince: null, movedAt }
   const offSince = weight.offSince ?? now
-  if (now - offSince < steadyMs) return { units, offSince }
-  return { units: busy < 1 ? 0 : 2 ** Math.floor(Math.log2(busy)), offSince: null }
+  if (now - offSince < steadyMs) return { units, offSince, movedAt }
+  return { units: busy < 1 ? 0 : 2 ** Math.floor(Math.log2(busy)), offSince: null, movedAt: null }
 }
 
 /** The ranges overlap, so that a load on the border of two keeps the weight that it has. */

@@ -1,0 +1,43 @@
+import t from 'tap'
+import { pointRange, utf8 } from '@kvorum/model'
+import { DEFAULT_BALANCE, type BalanceOptions } from '@kvorum/node'
+import { MiniCluster } from './miniCluster.js'
+import { get } from './requests.js'
+
+const QUICK: BalanceOptions = {
+  ...DEFAULT_BALANCE,
+  steadyAfterMs: 100,
+  splitBytes: 1e9,
+  everyMs: 20,
+  tellLoadsMs: 50,
+  busyRequests: 5,
+  hotForMs: 250,
+}
+
+/** Calls `ask` every five milliseconds. */
+function keepAsking(cluster: MiniCluster, rounds: number, ask: (round: number) => void): void {
+  for (let round = 0; round < rounds; round++) {
+    ask(round)
+    cluster.run(5)
+  }
+}
+
+t.test('replicas come to rest although reads are not counted where a replica serves them', async t => {
+  const starts = ['', 'b', 'c', 'd', 'e']
+  const ranges = starts.map((start, at) => ({
+    start: utf8(start),
+    end: at + 1 < starts.length ? utf8(starts[at + 1]!) : null,
+  }))
+  const cluster = new MiniCluster({ nodes: 4, replicas: 2, balance: QUICK, ranges, oracle: true })
+  cluster.run(500)
+  const read = (): void => {
+    for (const start of starts) cluster.nodes[3]!.request(get(pointRange(utf8(`${start}0`))))
+  }
+  const moves = (): number =>
+    cluster.nodes.flatMap(({ notes }) => notes).filter(note => note === 'Moving a replica').length
+  keepAsking(cluster, 200, read)
+  const settled = moves()
+  t.ok(settled > 0)
+  keepAsking(cluster, 120, read)
+  t.equal(moves(), settled)
+})
