@@ -1,8 +1,9 @@
 import t from 'tap'
-import { pointRange, utf8 } from '@kvorum/model'
+import { fromUtf8, groupId, pointRange, utf8 } from '@kvorum/model'
 import { DEFAULT_BALANCE, type BalanceOptions } from '@kvorum/node'
 import { MiniCluster } from './miniCluster.js'
 import { get } from './requests.js'
+import { puts, threeShards } from './threeShards.js'
 
 const QUICK: BalanceOptions = {
   ...DEFAULT_BALANCE,
@@ -40,4 +41,16 @@ t.test('replicas come to rest although reads are not counted where a replica ser
   t.ok(settled > 0)
   keepAsking(cluster, 120, read)
   t.equal(moves(), settled)
+})
+
+t.test('transactions over several shards count towards the load of each', async t => {
+  const cluster = threeShards({ balance: { ...QUICK, busyRequests: 8 } })
+  // The other keys are in two shards, in turn.
+  const write = (round: number): void => {
+    cluster.nodes[0]!.request(puts(`${'ai'[round % 2]}${round % 20}`, `x${round % 2}-${round % 20}`))
+  }
+  keepAsking(cluster, 100, write)
+  const { told } = cluster.nodes[0]!.state.loads
+  t.equal(told.get(groupId(3))!.weight.units, 1)
+  t.equal(fromUtf8(told.get(groupId(3))!.requestsMiddle ?? utf8('none')).slice(0, 2), 'x1')
 })

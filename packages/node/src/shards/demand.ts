@@ -1,4 +1,11 @@
-import { isPoint, LIMITS, type ClientRequest } from '@kvorum/model'
+import {
+  decodeShardCommand,
+  isPoint,
+  isPrepare,
+  LIMITS,
+  type ClientRequest,
+  type KeyRange,
+} from '@kvorum/model'
 import type { Group } from '../state/state.js'
 
 /**
@@ -24,8 +31,8 @@ export const createDemand = (lastMiddle: Uint8Array | null = null): Demand => ({
 
 /** Of what a shard's leader is asked. */
 export function noteDemand({ demand, revisions }: Group, request: ClientRequest): void {
-  if (revisions === null || (request.kind !== 'write' && request.kind !== 'resolve')) return
-  const [range] = request.ranges
+  if (revisions === null) return
+  const range = firstRangeOf(request)
   if (range === undefined || !isPoint(range)) return
   if (demand.requests++ % demand.stride !== 0) return
   if (demand.keys.length >= LIMITS.sampledKeysMax) {
@@ -34,4 +41,12 @@ export function noteDemand({ demand, revisions }: Group, request: ClientRequest)
   }
   // A copy: the key is a part of a request that may be large.
   demand.keys.push(Buffer.from(range.start.subarray(0, LIMITS.middleKeyBytesMax)))
+}
+
+/** A transaction over several shards counts once in each shard whose keys it locks. So does a write whose lease is elsewhere. */
+function firstRangeOf(request: ClientRequest): KeyRange | undefined {
+  if (request.kind === 'write' || request.kind === 'resolve') return request.ranges[0]
+  if (request.kind !== 'transaction' || !isPrepare(request.command)) return undefined
+  const command = decodeShardCommand(request.command)
+  return command.kind === 'prepare' ? command.prepare.locks[0] : undefined
 }
