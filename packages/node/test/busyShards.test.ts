@@ -2,7 +2,7 @@ import t from 'tap'
 import { fromUtf8, groupId, pointRange, utf8 } from '@kvorum/model'
 import { DEFAULT_BALANCE, type BalanceOptions } from '@kvorum/node'
 import { MiniCluster } from './miniCluster.js'
-import { get } from './requests.js'
+import { get, put } from './requests.js'
 import { puts, threeShards } from './threeShards.js'
 
 const QUICK: BalanceOptions = {
@@ -54,3 +54,14 @@ t.test('transactions over several shards count towards the load of each', async 
   t.equal(told.get(groupId(3))!.weight.units, 1)
   t.equal(fromUtf8(told.get(groupId(3))!.requestsMiddle ?? utf8('none')).slice(0, 2), 'x1')
 })
+
+t.test(
+  'a shard is not split while its busy keys move on slowly, as the recent ones of a time series do',
+  async t => {
+    const cluster = threeShards({ balance: { ...QUICK, tellLoadsMs: 100, hotForMs: 800 } })
+    keepAsking(cluster, 300, round =>
+      cluster.nodes[0]!.request(put(`x${1_000 + round + ((round * 37) % 120)}`, 'v')),
+    )
+    t.equal(cluster.nodes[0]!.state.shards.shards.length, 3)
+  },
+)

@@ -5,6 +5,7 @@ import {
   LIMITS,
   type ClientRequest,
   type KeyRange,
+  type Millis,
 } from '@kvorum/model'
 import type { Group } from '../state/state.js'
 
@@ -18,11 +19,17 @@ export interface Demand {
   keys: Uint8Array[]
   /** One of so many requests is sampled. */
   stride: number
-  /** The key that halved the requests before these; null: there was none. */
-  readonly lastMiddle: Uint8Array | null
+  /** Of the requests before these; null: there was none. */
+  readonly lastMiddle: Middle | null
 }
 
-export const createDemand = (lastMiddle: Uint8Array | null = null): Demand => ({
+/** A key that has roughly halved the requests of every report since then. */
+export interface Middle {
+  readonly key: Uint8Array
+  readonly since: Millis
+}
+
+export const createDemand = (lastMiddle: Middle | null = null): Demand => ({
   requests: 0,
   keys: [],
   stride: 1,

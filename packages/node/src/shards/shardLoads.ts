@@ -14,7 +14,7 @@ import { isReadElsewhere, noteRemote } from '../calls/remotes.js'
 import { leads } from '../state/membership.js'
 import { sendTo, type Group, type Turn } from '../state/state.js'
 import type { BalanceOptions } from '../state/types.js'
-import { createDemand, type Demand } from './demand.js'
+import { createDemand, type Demand, type Middle } from './demand.js'
 import { bytesOf, driveMeasuring, type Measuring } from './measuring.js'
 import { splitBytesOf } from './splitView.js'
 
@@ -116,10 +116,10 @@ function noteMoves({ state, now }: Turn, meta: MetaState): void {
 }
 
 function loadOf(
-  { state }: Turn,
+  { state, now }: Turn,
   group: Group,
   bytesMax: number,
-  { busyRequests }: BalanceOptions,
+  { busyRequests, hotForMs }: BalanceOptions,
 ): ShardLoad[] {
   const { machine, demand } = group
   const { shard } = machine
@@ -133,7 +133,8 @@ function loadOf(
     start: shard.range.start,
     leastShare: LEAST_SHARE_OF_REQUESTS,
   })
-  group.demand = createDemand(requestsMiddle)
+  const lasting = requestsMiddle === null ? null : (keptMiddle(demand) ?? { key: requestsMiddle, since: now })
+  group.demand = createDemand(lasting)
   return [
     {
       group: group.id,
@@ -141,14 +142,17 @@ function loadOf(
       bytes,
       bytesMiddle: middle,
       requests,
-      requestsMiddle: staysInPlace(demand) ? requestsMiddle : null,
+      requestsMiddle: lasting !== null && now - lasting.since >= hotForMs ? requestsMiddle : null,
     },
   ]
 }
 
-/** Requests for ever higher keys, as in a queue, have left their middle behind by the time the shard is split there. */
-function staysInPlace({ keys, lastMiddle }: Demand): boolean {
-  if (lastMiddle === null) return false
-  const before = keys.filter(key => compareBytes(key, lastMiddle) < 0).length
-  return Math.min(before, keys.length - before) >= keys.length * LEAST_SHARE_OF_REQUESTS
+/**
+ * The last middle, if it still divides the requests. Those for ever higher keys, as in a queue or a time series, soon leave it
+ * behind: one half would get them all, and be split in its turn.
+ */
+function keptMiddle({ keys, lastMiddle }: Demand): Middle | null {
+  if (lastMiddle === null) return null
+  const before = keys.filter(key => compareBytes(key, lastMiddle.key) < 0).length
+  return Math.min(before, keys.length - before) >= keys.length * LEAST_SHARE_OF_REQUESTS ? lastMiddle : null
 }
