@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import {
   NO_WEIGHT,
+  planMerge,
   weightAfter,
   weightMoved,
   type BalanceCluster,
@@ -126,4 +127,22 @@ t.test('a weight does not fall because the shard has moved', async t => {
   t.equal(unitsAfter(5, 5, 0, 0), 0, 'it was busy in its new place, too')
   t.equal(unitsAfter(20, 20), 16, 'it may rise')
   t.equal(unitsAfter(...Array.from({ length: 25 * 60 }, () => 0)), 0, 'not for ever')
+})
+
+t.test('the replica of a leader that was placed by hand stays', async t => {
+  const onFirst = (weight: number): BalanceShard[] => [
+    shard(1, [1], { weight, held: true }),
+    shard(2, [1], { weight }),
+  ]
+  t.same(plan([node(1), node(2)], onFirst(0), { replicas: 1 }), ['move 2 1>2 replicasUneven'])
+  t.same(plan([node(1), node(2)], [...onFirst(4), shard(3, [2])], { replicas: 1 }), [
+    'move 2 1>2 requestsUneven',
+  ])
+  const shards = [shard(1, [1]), shard(2, [2], { held: true })]
+  t.equal(planMerge({ nodes: three, shards }, new Map(shards.map(({ group }) => [group, 1])), 10), null)
+  t.same(
+    plan([node(1, { draining: true }), node(2)], [shard(1, [1], { held: true })], { replicas: 1 }),
+    ['move 1 1>2 nodeDraining'],
+    'unless its node leaves',
+  )
 })

@@ -9,7 +9,7 @@ export interface Handover {
   readonly to: NodeLoad
 }
 
-/** No shard comes to have more replicas in one zone by any of them. */
+/** No shard comes to have more replicas in one zone by any of them, and none loses a leader that was placed by hand. */
 export function replicaHandovers(
   { shards }: BalanceCluster,
   loads: Loads,
@@ -22,7 +22,7 @@ export function replicaHandovers(
     if (!shard.settled || !hasQuorum(shard, loads)) continue
     for (const node of shard.replicas) {
       const from = loads.get(node)
-      if (from === undefined || !targets.has(from)) continue
+      if (from === undefined || !targets.has(from) || (shard.held && shard.leader === node)) continue
       const zones = zonesBeside(shard, node, loads)
       const crowd = crowdIn(from.node.zone, zones)
       for (const to of targets.get(from)!) {

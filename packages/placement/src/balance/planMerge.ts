@@ -4,6 +4,7 @@ import type { BalanceCluster, BalanceNode, BalanceShard } from './cluster.js'
 /**
  * The next step towards merging two neighbours that have fewer than `bytesMax` together: the merge, or a move that brings them
  * onto the same members. `cluster` has its shards in key order; `quiet` has the bytes of those that may be merged.
+ * The replica of a leader that was placed by hand is not moved.
  */
 export function planMerge(
   cluster: BalanceCluster,
@@ -22,6 +23,7 @@ export function planMerge(
       ({ left, right }) =>
         bytesOf(left) + bytesOf(right) < bytesMax && left.replicas.length === right.replicas.length,
     )
+    .filter(({ left, right }) => !right.held || left.replicas.some(node => node === right.leader))
     .sort((a, b) => onlyOf(a.left, a.right).length - onlyOf(b.left, b.right).length)
   return best === undefined ? null : stepFor(nodes, best.left, best.right)
 }
