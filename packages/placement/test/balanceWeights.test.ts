@@ -146,3 +146,8 @@ t.test('the replica of a leader that was placed by hand stays', async t => {
     'unless its node leaves',
   )
 })
+
+t.test('a slow member gets no busy replica to relieve another', async t => {
+  const shards = [shard(1, [1], { weight: 4 }), shard(2, [1], { weight: 4 }), shard(3, [2])]
+  t.same(plan([node(1), node(2, { slow: true })], shards, { replicas: 1 }), [])
+})

@@ -19,12 +19,12 @@ const OVERLOAD_FACTOR = 1.5
 
 /**
  * The busy shard that should leave an overloaded node. If that makes the numbers uneven, evening them out hands a
- * lighter shard back, so there has to be one.
+ * lighter shard back, so there has to be one. A slow node may carry little, but has no room for more.
  */
 export function relieve(handovers: readonly Handover[], measure: Measure): Handover | null {
   const { count, weight } = measure
   const isWanted = ({ shard, from, to }: Handover): boolean =>
-    shard.weight > 0 && weight(from) >= OVERLOAD_FACTOR * weight(to)
+    shard.weight > 0 && !to.node.slow && weight(from) >= OVERLOAD_FACTOR * weight(to)
   const wanted = handovers.filter(isWanted)
   if (wanted.length === 0) return null
   const lightest = lightestOf(handovers)
