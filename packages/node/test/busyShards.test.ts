@@ -1,9 +1,12 @@
 import t from 'tap'
 import { fromUtf8, groupId, pointRange, utf8 } from '@kvorum/model'
 import { DEFAULT_BALANCE, type BalanceOptions } from '@kvorum/node'
+import { notePresence, planOf } from '#src/shards/balanceView.js'
+import { receiveLoads } from '#src/shards/shardLoads.js'
+import type { Turn } from '#src/state/state.js'
 import { MiniCluster } from './miniCluster.js'
 import { get, put } from './requests.js'
-import { puts, threeShards } from './threeShards.js'
+import { ledBy, puts, threeShards } from './threeShards.js'
 
 const QUICK: BalanceOptions = {
   ...DEFAULT_BALANCE,
@@ -65,3 +68,19 @@ t.test(
     t.equal(cluster.nodes[0]!.state.shards.shards.length, 3)
   },
 )
+
+t.test('a shard that is to be split is not handed over in the same plan', async t => {
+  const cluster = threeShards()
+  const node = cluster.nodes[0]!
+  ledBy(cluster, node)
+  const { state } = node
+  const meta = state.groups.get(groupId(0))!.machine.meta!
+  notePresence({ state, now: 0 } as Turn, meta)
+  const large = { epoch: 1, bytes: 1e6, bytesMiddle: utf8('c'), requests: 0, requestsMiddle: null }
+  receiveLoads({ state, now: 0 } as Turn, node.id, [{ group: groupId(1), ...large }])
+  const steps = planOf(state, meta, 1_000, { ...QUICK, splitBytes: 1_000 })
+  t.same(
+    steps.filter(({ group }) => group === 1).map(({ kind }) => kind),
+    ['split'],
+  )
+})

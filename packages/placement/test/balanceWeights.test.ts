@@ -151,3 +151,12 @@ t.test('a slow member gets no busy replica to relieve another', async t => {
   const shards = [shard(1, [1], { weight: 4 }), shard(2, [1], { weight: 4 }), shard(3, [2])]
   t.same(plan([node(1), node(2, { slow: true })], shards, { replicas: 1 }), [])
 })
+
+t.test('a plan transfers a leadership once, to where it ends up', async t => {
+  const nodes = [node(1, { draining: true }), node(2), node(3)]
+  t.same(plan(nodes, ledBy([[4, 8], [], [2, 0]]), { transfersMax: 16 }), [
+    'transfer 1 1>3 nodeDraining',
+    'transfer 2 1>2 nodeDraining',
+    'transfer 4 3>2 leadersUneven',
+  ])
+})

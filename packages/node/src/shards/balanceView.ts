@@ -67,12 +67,21 @@ export function planOf(
   const splits = splitsOf(state, meta, now, balance)
   // The leadership of an only shard follows the meta group's.
   if (meta.placement.replicas === 0 && cluster.shards.length === 1) return splits
-  const steps = [...(meta.placement.replicas > 0 ? planBalance : planLeaders)(cluster, policy), ...splits]
+  const steps = withSplits((meta.placement.replicas > 0 ? planBalance : planLeaders)(cluster, policy), splits)
   const merge = steps.every(({ reason }) => CAN_WAIT.has(reason))
     ? mergeStepOf(state, meta, cluster, now)
     : null
+  if (merge === null) return steps
+  const merging = merge.kind === 'merge' ? [merge.group, merge.right] : [merge.group]
   // Evening out would move apart what is brought together.
-  return merge === null ? steps : [merge, ...steps.filter(({ kind }) => kind === 'transfer')]
+  return [merge, ...steps.filter(({ kind, group }) => kind === 'transfer' && !merging.includes(group))]
+}
+
+/** One step for each shard: a repair comes before its split, and the split before evening out, which then moves only a half. */
+function withSplits(steps: readonly ShardStep[], splits: readonly ShardStep[]): ShardStep[] {
+  const has = (some: readonly ShardStep[], id: GroupId): boolean => some.some(({ group }) => group === id)
+  const kept = steps.filter(({ group, reason }) => !CAN_WAIT.has(reason) || !has(splits, group))
+  return [...kept, ...splits.filter(({ group }) => !has(kept, group))]
 }
 
 const CAN_WAIT: ReadonlySet<ShardStep['reason']> = new Set([

@@ -1,3 +1,4 @@
+import type { GroupId } from '@kvorum/model'
 import {
   shardAfter,
   shardDuring,
@@ -49,15 +50,17 @@ export function planBalance(cluster: BalanceCluster, policy: BalancePolicy): Bal
 
 /** Only who should lead what: for shards whose replicas are every member's, and so stay where they are. */
 export function planLeaders(cluster: BalanceCluster, policy: BalancePolicy): BalanceStep[] {
-  const steps: BalanceStep[] = []
+  const steps = new Map<GroupId, BalanceStep>()
   let now = cluster
   for (let transfers = 0; transfers < policy.transfersMax; transfers++) {
     const step = evenLeaders(now, loadsOf(now), policy)
     if (step === null) break
-    steps.push(step)
+    // All steps begin at once, so a leadership that is handed on goes straight to the last node.
+    const first = steps.get(step.group)
+    steps.set(step.group, first === undefined ? step : { ...first, to: step.to! })
     now = planned(now, step)
   }
-  return steps
+  return [...steps.values()].filter(({ from, to }) => from !== to)
 }
 
 /** The cluster while the step is being made. */
