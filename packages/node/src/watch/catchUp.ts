@@ -81,7 +81,7 @@ const cancelTooLarge = (turn: Turn, watcher: Watcher): void =>
   cancel(turn, watcher, 'etcdserver: response is too large', 0)
 
 function cancel(turn: Turn, watcher: Watcher, reason: string, compactRevision: Revision): void {
-  removeWatcher(watcher)
+  removeWatcher(turn, watcher)
   respond(turn, watcher.stream, {
     kind: 'canceled',
     header: headerAt(turn, watcher.shard.groups[0], 0),

@@ -36,6 +36,8 @@ export interface Hub {
   readonly streams: Map<StreamId, Stream>
   /** The streams that wait for an answer. A turn looks at no others. */
   readonly unanswered: Set<Stream>
+  /** The watchers that want progress notifications, in the order of `lastSentAt`. A heartbeat looks only at those that are due. */
+  readonly notified: Set<Watcher>
   /** Of every shard whose state is loaded here; watchers are in it in dense mode. */
   readonly shards: Map<GroupId, ShardHub>
   /** Of shards whose revisions the oracle gives, by the numbers of their groups. */
@@ -127,12 +129,14 @@ export interface Watcher {
   canceled: boolean
   /** The highest revision that a header has told it: at another hub, which is not as far, they do not go back. */
   header: Revision
+  /** Kept only with `progressNotify`. */
   lastSentAt: Millis
 }
 
 export const createHub = (): Hub => ({
   streams: new Map(),
   unanswered: new Set(),
+  notified: new Set(),
   shards: new Map(),
   merged: new Map(),
   news: new Map(),
@@ -189,8 +193,16 @@ function removeSynced(watcher: Watcher): void {
   if (watchers.size === 0) shard.points.delete(key)
 }
 
+/** Its next progress notification is due a whole interval from now. */
+export function putOffProgress({ state, now }: Turn, watcher: Watcher): void {
+  if (!watcher.progressNotify) return
+  watcher.lastSentAt = now
+  if (state.hub.notified.delete(watcher)) state.hub.notified.add(watcher)
+}
+
 /** Takes a watcher out of everything. */
-export function removeWatcher(watcher: Watcher): void {
+export function removeWatcher({ state }: Turn, watcher: Watcher): void {
+  state.hub.notified.delete(watcher)
   watcher.canceled = true
   watcher.stream.watchers.delete(watcher.id)
   watcher.shard.behind.delete(watcher)

@@ -2,7 +2,7 @@ import type { Revision } from '@kvorum/model'
 import { inOracleMode } from '../state/membership.js'
 import type { Turn } from '../state/state.js'
 import { askCurrent } from './asking.js'
-import { isSynced, toldBy, type ShardHub, type Stream, type Watcher } from './hub.js'
+import { isSynced, putOffProgress, toldBy, type ShardHub, type Stream, type Watcher } from './hub.js'
 import { shardsOf } from './hubState.js'
 import type { Merging } from './merging.js'
 import { headerAt, respond } from './publish.js'
@@ -62,20 +62,25 @@ function mergedProgress(turn: Turn, stream: Stream, watchers: readonly Watcher[]
 
 /** Idle watchers that asked for it hear now and then how far they are. Called by the node's housekeeping. */
 export function notifyProgress(turn: Turn): void {
-  const { progressNotifyMs } = turn.state.options
   const merged = new Map<ShardHub, Watcher[]>()
-  for (const stream of turn.state.hub.streams.values()) {
-    for (const watcher of stream.watchers.values()) {
-      if (!watcher.progressNotify || !isSynced(watcher) || turn.now - watcher.lastSentAt < progressNotifyMs)
-        continue
-      const { shard } = watcher
-      if (shard.merging === null) tellProgress(turn, watcher)
-      else if (merged.has(shard)) merged.get(shard)!.push(watcher)
-      else merged.set(shard, [watcher])
-    }
+  for (const watcher of dueForProgress(turn)) {
+    const { shard } = watcher
+    if (!isSynced(watcher)) putOffProgress(turn, watcher)
+    else if (shard.merging === null) tellProgress(turn, watcher)
+    else if (merged.has(shard)) merged.get(shard)!.push(watcher)
+    else merged.set(shard, [watcher])
   }
   for (const [shard, watchers] of merged)
     if (shard.merging !== null) notifyMerged(turn, shard, shard.merging, watchers)
+}
+
+function dueForProgress({ state, now }: Turn): Watcher[] {
+  const due: Watcher[] = []
+  for (const watcher of state.hub.notified) {
+    if (now - watcher.lastSentAt < state.options.progressNotifyMs) break
+    due.push(watcher)
+  }
+  return due
 }
 
 /** First the oracle is asked how far they could be; when they are there, they are told. */
@@ -96,8 +101,9 @@ function notifyMerged(turn: Turn, shard: ShardHub, merging: Merging, watchers: r
 
 function tellProgress(turn: Turn, watcher: Watcher): void {
   const shards = shardsOf(turn, watcher.shard)
-  if (shards === null || watcher.next > shards.revision + 1 || shards.revision < watcher.header) return
-  watcher.lastSentAt = turn.now
+  if (shards === null || shards.revision < watcher.header) return
+  putOffProgress(turn, watcher)
+  if (watcher.next > shards.revision + 1) return
   watcher.header = shards.revision
   const header = headerAt(turn, watcher.shard.groups[0], shards.revision)
   respond(turn, watcher.stream, { kind: 'progress', header, watchId: watcher.id })

@@ -13,6 +13,7 @@ import type { Group, Turn } from '../state/state.js'
 import {
   addBehind,
   isUnused,
+  putOffProgress,
   syncedWatchers,
   viewOf,
   type ShardHub,
@@ -114,7 +115,7 @@ export function sendEvents(
     if (view !== null) seen.push(view)
   }
   if (seen.length === 0) return
-  watcher.lastSentAt = turn.now
+  putOffProgress(turn, watcher)
   watcher.header = Math.max(watcher.header, revision)
   turn.state.counters.watchEvents += seen.length
   respond(turn, watcher.stream, {

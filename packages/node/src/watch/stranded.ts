@@ -34,7 +34,7 @@ function place(turn: Turn, watcher: Watcher): void {
     watcher.shard = found
     addBehind(watcher)
   } else {
-    removeWatcher(watcher)
+    removeWatcher(turn, watcher)
     const header = headerAt(turn, watcher.shard.groups[0], 0)
     const { id, stream } = watcher
     const reason = 'etcdserver: no leader'

@@ -61,7 +61,7 @@ export function openStream(turn: Turn, id: StreamId): void {
 export function closeStream(turn: Turn, id: StreamId): void {
   const stream = turn.state.hub.streams.get(id)
   if (stream === undefined) return
-  for (const watcher of [...stream.watchers.values()]) removeWatcher(watcher)
+  for (const watcher of [...stream.watchers.values()]) removeWatcher(turn, watcher)
   turn.state.hub.streams.delete(id)
   turn.state.hub.unanswered.delete(stream)
 }
@@ -167,6 +167,7 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
     lastSentAt: turn.now,
   }
   stream.watchers.set(watcher.id, watcher)
+  if (watcher.progressNotify) turn.state.hub.notified.add(watcher)
   respond(turn, stream, { kind: 'created', header, watchId: watcher.id })
   // How far a merged hub is says nothing about what is compacted: it may have begun just now.
   if (hub.merging !== null && watcher.next < shards.compactRevision)
@@ -208,7 +209,7 @@ function cancelWatcher(turn: Turn, stream: Stream, watchId: number, reason: stri
     if (waiting !== undefined) waiting.canceled ??= reason
     return
   }
-  removeWatcher(watcher)
+  removeWatcher(turn, watcher)
   const shards = shardsOf(turn, watcher.shard)
   const header = headerAt(turn, watcher.shard.groups[0], shards?.revision ?? 0)
   respond(turn, stream, { kind: 'canceled', header, watchId, reason, compactRevision: 0 })
