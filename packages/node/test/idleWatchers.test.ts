@@ -2,7 +2,7 @@ import t from 'tap'
 import { pointRange, utf8 } from '@kvorum/model'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { leader, put } from './requests.js'
-import { PLAIN } from './watching.js'
+import { PLAIN, seen } from './watching.js'
 
 const IDS = Array.from({ length: 20 }, (_, at) => at + 1)
 
@@ -52,3 +52,25 @@ t.test('turns do not look at watchers that wait for no progress notification yet
   node.cluster.run(200)
   t.same(notified(), [...IDS.slice(1), ...IDS.slice(1)])
 })
+
+t.test(
+  'turns do not look at the watchers of a stalled stream, which go on when its client reads',
+  async t => {
+    const node = watching(false)
+    const { cluster } = node
+    const values = ['a'.repeat(10_000), 'b']
+    for (const value of values) cluster.ask(node, put('w', value))
+    node.watch(1, { kind: 'progress' })
+    node.watch(1, { kind: 'cancel', watchId: 20 })
+    cluster.run(5)
+    t.equal(lookedAt(node), 0)
+    for (let round = 0; round < 10; round++) {
+      node.put({ kind: 'watchConsumed', stream: 1, bytes: 1e6 })
+      cluster.run(5)
+    }
+    const events = values.map((value, at) => `${at + 2} w=${value}`)
+    t.ok(IDS.slice(0, -1).every(id => seen(node, id).join() === events.join()))
+    t.same(seen(node, 20), [])
+    t.equal(node.watched.at(-1)!.kind, 'progress')
+  },
+)

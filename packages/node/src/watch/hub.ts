@@ -73,6 +73,8 @@ export interface Stream {
   queuedBytes: number
   /** It gets no events until its client has taken a part of what is queued. */
   isFull: boolean
+  /** Watchers that are behind and wait until it is no longer full. No turn looks at them. */
+  readonly parked: Set<Watcher>
   /** The client asked how far it is, and some of its watchers were behind. */
   progressAsked: boolean
   /** In oracle mode: the progress that it is to hear of at least; null: not known yet. */
@@ -100,6 +102,8 @@ export interface ShardHub {
   /** Synced watchers of ranges. */
   readonly ranges: RangeIndex<Watcher>
   readonly behind: Set<Watcher>
+  /** Those of them that are not parked at their stream. */
+  readonly catchingUp: Set<Watcher>
   /** Pages of history that are being read for many of them, and where each begins. */
   readonly sweeps: Map<Sweep, Revision>
   /** When something happened that somebody watched. */
@@ -158,13 +162,14 @@ export const createShardHub = (
   points: new Map(),
   ranges: new RangeIndex(),
   behind: new Set(),
+  catchingUp: new Set(),
   sweeps: new Map(),
   watchedAt: -Infinity,
 })
 
 export function addSynced(watcher: Watcher): void {
   const { shard } = watcher
-  shard.behind.delete(watcher)
+  removeBehind(watcher)
   if (!isPoint(watcher.range)) {
     shard.ranges.add(watcher)
     return
@@ -178,6 +183,27 @@ export function addSynced(watcher: Watcher): void {
 export function addBehind(watcher: Watcher): void {
   removeSynced(watcher)
   watcher.shard.behind.add(watcher)
+  watcher.shard.catchingUp.add(watcher)
+}
+
+export function removeBehind(watcher: Watcher): void {
+  if (!watcher.shard.behind.delete(watcher)) return
+  watcher.shard.catchingUp.delete(watcher)
+  watcher.stream.parked.delete(watcher)
+}
+
+/** For a watcher that is behind and whose stream is full. */
+export function park(watcher: Watcher): void {
+  watcher.shard.catchingUp.delete(watcher)
+  watcher.stream.parked.add(watcher)
+}
+
+/** The stream has room again. */
+export function resume(stream: Stream): void {
+  stream.isFull = false
+  if (stream.parked.size === 0) return
+  for (const watcher of stream.parked) watcher.shard.catchingUp.add(watcher)
+  stream.parked.clear()
 }
 
 function removeSynced(watcher: Watcher): void {
@@ -205,7 +231,7 @@ export function removeWatcher({ state }: Turn, watcher: Watcher): void {
   state.hub.notified.delete(watcher)
   watcher.canceled = true
   watcher.stream.watchers.delete(watcher.id)
-  watcher.shard.behind.delete(watcher)
+  removeBehind(watcher)
   removeSynced(watcher)
 }
 

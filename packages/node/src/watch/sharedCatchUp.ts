@@ -22,7 +22,7 @@ export type Sweep = 'oldest' | 'newest' | 'first'
 export function catchUpTogether(turn: Turn, hub: ShardHub, shards: HubShards): void {
   const near: Watcher[] = []
   const far: Watcher[] = []
-  for (const watcher of hub.behind) {
+  for (const watcher of hub.catchingUp) {
     if (!canBeFed(watcher)) continue
     if (!canShare(watcher, shards)) catchUp(turn, shards, watcher)
     else if (watcher.next > hub.recent.after) near.push(watcher)

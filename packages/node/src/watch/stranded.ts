@@ -1,5 +1,13 @@
 import type { Turn } from '../state/state.js'
-import { addBehind, removeWatcher, syncedWatchers, toldBy, type ShardHub, type Watcher } from './hub.js'
+import {
+  addBehind,
+  removeBehind,
+  removeWatcher,
+  syncedWatchers,
+  toldBy,
+  type ShardHub,
+  type Watcher,
+} from './hub.js'
 import { headerAt, respond } from './publish.js'
 import { groupsFor, hasNoState, hubFor } from './scope.js'
 
@@ -30,7 +38,7 @@ export function placeStranded(turn: Turn): void {
 function place(turn: Turn, watcher: Watcher): void {
   const found = hubFor(turn, groupsFor(turn, watcher.range))
   if (found !== null) {
-    watcher.shard.behind.delete(watcher)
+    removeBehind(watcher)
     watcher.shard = found
     addBehind(watcher)
   } else {

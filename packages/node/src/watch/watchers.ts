@@ -16,7 +16,9 @@ import {
   addSynced,
   createShardHub,
   isUnused,
+  park,
   removeWatcher,
+  resume,
   syncedWatchers,
   type ShardHub,
   type Stream,
@@ -53,6 +55,7 @@ export function openStream(turn: Turn, id: StreamId): void {
     nextWatchId: 0,
     queuedBytes: 0,
     isFull: false,
+    parked: new Set(),
     progressAsked: false,
     progressAt: null,
   })
@@ -76,7 +79,7 @@ export function consumed(turn: Turn, id: StreamId, bytes: number): void {
   const stream = turn.state.hub.streams.get(id)
   if (stream === undefined) return
   stream.queuedBytes = Math.max(0, stream.queuedBytes - bytes)
-  if (stream.queuedBytes <= REFILL_SHARE * turn.state.options.limits.watchQueueBytesMax) stream.isFull = false
+  if (stream.queuedBytes <= REFILL_SHARE * turn.state.options.limits.watchQueueBytesMax) resume(stream)
 }
 
 export function receiveWatch(turn: Turn, id: StreamId, request: WatchRequest): void {
@@ -226,18 +229,19 @@ export function driveWatchers(turn: Turn): void {
   for (const hub of remote.hubs.values()) feedBehind(turn, hub)
   for (const stream of asking) {
     // What is to be watched and waits may begin far behind.
-    if (stream.waiting.length > 0) continue
+    if (stream.waiting.length > 0 || stream.parked.size > 0) continue
     if (stream.progressAsked) answerProgress(turn, stream)
     if (!stream.progressAsked) unanswered.delete(stream)
   }
 }
 
 function feedBehind(turn: Turn, hub: ShardHub): void {
-  if (hub.behind.size === 0) return
+  if (hub.catchingUp.size === 0) return
+  for (const watcher of hub.catchingUp) if (watcher.stream.isFull) park(watcher)
   const shards = shardsOf(turn, hub)
   if (shards === null) return
   if (hub.behind.size > LIMITS.loneCatchUpsMax || hub.sweeps.size > 0) catchUpTogether(turn, hub, shards)
-  else for (const watcher of [...hub.behind]) catchUp(turn, shards, watcher)
+  else for (const watcher of [...hub.catchingUp]) catchUp(turn, shards, watcher)
 }
 
 /** The shard's state is about to be replaced: nobody is up to date any more. */
