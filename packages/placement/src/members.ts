@@ -17,6 +17,7 @@ import {
 } from '@kvorum/model'
 import type { MetaSection } from './metaSections.js'
 import type { MetaState, NodeRecord } from './metaState.js'
+import { oncePerValue } from './oncePerValue.js'
 import type { ShardDescriptor } from './shardMap.js'
 import { placeWithout } from './former.js'
 import { zoneOf } from './zones.js'
@@ -84,13 +85,18 @@ export type MemberCommand =
   /** A data directory takes the seat of `node`. The first one in the log has it for ever. */
   | { readonly kind: 'bindMember'; readonly node: NodeId; readonly incarnation: Incarnation }
 
+const replicaIdsIn = oncePerValue((shards: readonly ShardDescriptor[]): ReadonlyMap<NodeId, ReplicaId> => {
+  const ids = new Map<NodeId, ReplicaId>()
+  for (const { replicas } of shards) for (const { id, node } of replicas) ids.set(node, id)
+  return ids
+})
+
 export function foundingMembership(
   nodes: readonly NodeRecord[],
   shards: readonly ShardDescriptor[],
   members: readonly Replica[] = [],
 ): Membership {
-  const named = [...members, ...shards.flatMap(({ replicas }) => replicas)]
-  const known = new Map(named.map(({ id, node }) => [node, id] as const))
+  const known = new Map([...members.map(({ id, node }) => [node, id] as const), ...replicaIdsIn(shards)])
   let next = Math.max(0, ...known.values()) + 1
   const seats = nodes.map(({ id }) => ({
     node: id,

@@ -28,6 +28,7 @@ import { EMPTY_AUTH, EMPTY_HEAD } from './auth/authState.js'
 import { foundingMembership, type Membership } from './members.js'
 import { NO_ALARMS, type Alarms } from './alarms.js'
 import type { HeldLeader } from './heldLeaders.js'
+import { oncePerValue } from './oncePerValue.js'
 import { readSections, writeSections, type MetaRow } from './metaSections.js'
 import type { ShardOperation } from './shardOperations.js'
 import { initialPlacement, NO_PLACEMENT, type Placement } from './placing.js'
@@ -136,16 +137,21 @@ export function encodeMetaState(state: MetaState): Uint8Array {
     writeTexts(out, node.peerUrls)
     writeTexts(out, node.clientUrls)
   }
-  out.varint(state.shards.version).varint(state.shards.shards.length)
-  for (const shard of state.shards.shards) {
+  out.raw(encodeMap(state.shards))
+  writeSections(out, state)
+  return out.finish()
+}
+
+const encodeMap = oncePerValue(({ version, shards }: ShardMap) => {
+  const out = new ByteWriter().varint(version).varint(shards.length)
+  for (const shard of shards) {
     out.varint(shard.group).varint(shard.epoch)
     writeRange(out, shard.range)
     out.varint(shard.replicas.length)
     for (const replica of shard.replicas) out.varint(replica.id).u64(replica.node)
   }
-  writeSections(out, state)
   return out.finish()
-}
+})
 
 /** All that a change of the state writes; `before` is what it knew of users, roles and tokens. */
 export const metaWrites = (state: MetaState, before: AuthState): StoreWrite[] => [

@@ -14,6 +14,7 @@ import {
   type Reply,
   type Result,
 } from '@kvorum/model'
+import { oncePerValue } from './oncePerValue.js'
 import type { FormerReplica } from './former.js'
 import { seatOf, type Seat } from './members.js'
 import type { MetaSection } from './metaSections.js'
@@ -234,25 +235,29 @@ const ascending = (nodes: Iterable<NodeId>): NodeId[] => [...nodes].sort((a, b) 
 /** The second has, behind the first, the former members that shards may count; without any the first is written. */
 const PLACEMENT_FORMATS = [1, 2] as const
 
+const encodePlacement = oncePerValue(({ replicas, draining, shards, former }: Placement) => {
+  const out = new ByteWriter()
+  out.u8(former.length === 0 ? 1 : 2).varint(replicas)
+  writeNodes(out, draining)
+  out.varint(shards.length)
+  for (const shard of shards) {
+    out.varint(shard.group).bool(shard.settled).varint(shard.settledAt)
+    writeNodes(out, shard.nodes)
+  }
+  if (former.length > 0) {
+    out.varint(former.length)
+    for (const { group, node } of former) out.varint(group).u64(node)
+  }
+  return out.finish()
+})
+
 export const PLACEMENT_SECTION: MetaSection = {
   tag: 8,
   level: 1,
   encode: ({ placement }) => {
     const { replicas, draining, shards, former } = placement
     if (replicas === 0 && draining.length === 0 && shards.length === 0 && former.length === 0) return null
-    const out = new ByteWriter()
-    out.u8(former.length === 0 ? 1 : 2).varint(replicas)
-    writeNodes(out, draining)
-    out.varint(shards.length)
-    for (const shard of shards) {
-      out.varint(shard.group).bool(shard.settled).varint(shard.settledAt)
-      writeNodes(out, shard.nodes)
-    }
-    if (former.length > 0) {
-      out.varint(former.length)
-      for (const { group, node } of former) out.varint(group).u64(node)
-    }
-    return out.finish()
+    return encodePlacement(placement)
   },
   decode: (state, bytes) => {
     const input = new ByteReader(bytes)

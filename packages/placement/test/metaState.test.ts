@@ -495,3 +495,25 @@ t.test('zones: one for each member, written down only while somebody is in one',
   again.level = ZONES_SECTION.level
   t.equal(toHex(encodeMetaState(again)), withLevel)
 })
+
+t.test('the map and the places of shards are encoded again only when they have changed', async t => {
+  const replicas = [{ id: replicaId(1), node: nodeId(1n) }]
+  const ranges = rangesBetween([utf8('m')])
+  const shards = ranges.map((range, i) => ({ group: groupId(i + 1), range, epoch: 1, replicas }))
+  const state = createMetaState([], shards, { replicas: 1 })
+  const first = encodeMetaState(state)
+  let reads = 0
+  const counted = (value: unknown): PropertyDescriptor => ({
+    get: () => {
+      reads++
+      return value
+    },
+  })
+  Object.defineProperty(state.shards.shards[0], 'replicas', counted(replicas))
+  Object.defineProperty(state.placement.shards[0], 'settledAt', counted(0))
+  t.strictSame(encodeMetaState(state), first)
+  t.equal(reads, 0)
+  state.shards = { ...state.shards, version: 7 }
+  state.placement = { ...state.placement, replicas: 5 }
+  t.match(decodeMetaRow(encodeMetaState(state)), { shards: { version: 7 }, placement: { replicas: 5 } })
+})
