@@ -24,7 +24,14 @@ import {
   type Applied,
   type OverlaySnapshot,
 } from '@kvorum/machine'
-import { applyMetaCommand, decodeMetaCommand, metaWrites, metaAuthRevision } from '@kvorum/placement'
+import {
+  applyMetaCommand,
+  authWrites,
+  decodeMetaCommand,
+  encodeMetaState,
+  META_ROW,
+  metaAuthRevision,
+} from '@kvorum/placement'
 import { committedEntries, decodeConfig } from '@kvorum/raft'
 import { answerCall, failCall, type Call } from '../calls/calls.js'
 import { callMoved } from '../calls/moved.js'
@@ -238,7 +245,8 @@ const applyingWork = <Value>(
 })
 
 function applyBatch(turn: Turn, group: Group): void {
-  const { applying } = group
+  const { applying, machine } = group
+  const before = machine.applied
   while (applying.at < applying.batch.length) {
     if (turn.applyBytesLeft <= 0) {
       turn.out.again = true
@@ -277,6 +285,9 @@ function applyBatch(turn: Turn, group: Group): void {
     progress.inLoop = false
     if (!progress.done) break
   }
+  // The row lists all shards, so it is written once for all entries. None of them waits: nobody sees the rows in between.
+  if (machine.meta !== null && machine.applied > before)
+    overlayPut(turn.state.overlay, { key: META_ROW, value: encodeMetaState(machine.meta) })
   batchApplied(turn, group)
 }
 
@@ -365,7 +376,7 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
   }
   rosterApplied(turn, meta)
   if (command?.kind === 'finishMerge') hurryDuties(turn)
-  for (const write of metaWrites(meta, auth)) overlayPut(turn.state.overlay, write)
+  for (const write of authWrites(auth, meta.auth)) overlayPut(turn.state.overlay, write)
   turn.applyBytesLeft -= authChargeOf(auth, meta.auth)
   if (meta.alarms.version !== alarms) {
     alarmsChanged(turn)

@@ -1,5 +1,6 @@
 export * from './applyAuth.js'
 export { AUTH_COMMAND_KINDS, type AuthCommand } from './authCommand.js'
+export { authWrites } from './authRows.js'
 export { EMPTY_AUTH, ROOT } from './authState.js'
 export * from './authorise.js'
 export * from './rangeSet.js'

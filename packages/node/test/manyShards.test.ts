@@ -1,0 +1,51 @@
+import t from 'tap'
+import { META_GROUP, toKeyString, utf8, type ClientRequest } from '@kvorum/model'
+import {
+  decodeMetaRow,
+  encodeMetaCommand,
+  encodeMetaState,
+  META_ROW,
+  rangesBetween,
+  type MetaCommand,
+} from '@kvorum/placement'
+import { metaOf } from './merges.js'
+import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
+
+/** What a turn does must not grow with the square of the shards, nor with the shards for each request or entry. */
+
+const HEARTBEAT = 10
+
+const key = (n: number): string => `k${String(n).padStart(4, '0')}`
+const meta = (command: MetaCommand): ClientRequest => ({ kind: 'meta', command: encodeMetaCommand(command) })
+
+function clusterOf(shards: number, options: MiniOptions = {}): MiniCluster {
+  const ranges = rangesBetween(Array.from({ length: shards - 1 }, (_, i) => utf8(key(i + 1))))
+  const cluster = new MiniCluster({ ranges, oracle: true, ...options })
+  cluster.run(15 * HEARTBEAT)
+  return cluster
+}
+
+/** By how much `count` grows at most in one turn of the node, from now on. */
+function mostInTurn(node: MiniNode, count: () => number): () => number {
+  const step = node.step.bind(node)
+  let most = 0
+  node.step = () => {
+    const before = count()
+    step()
+    most = Math.max(most, count() - before)
+  }
+  return () => most
+}
+
+t.test('entries of the meta group that are applied together write its row once', async t => {
+  const cluster = clusterOf(40, { replicas: 3 })
+  const leader = cluster.leaderOf(META_GROUP)!
+  const written = mostInTurn(leader, () => leader.state.overlay.activeBytes)
+  const before = metaOf(leader)!.applied
+  for (let i = 0; i < 50; i++) leader.request(meta({ kind: 'drainNode', node: leader.id, drain: false }))
+  cluster.until(() => metaOf(leader)!.applied >= before + 50)
+  t.ok(written() < 2 * encodeMetaState(metaOf(leader)!).length, `${written()} bytes in a turn`)
+  const stored = (): Uint8Array | undefined => leader.rows.get(toKeyString(META_ROW))?.value
+  cluster.until(() => stored() !== undefined && decodeMetaRow(stored()!).applied >= before + 50)
+  t.same(stored(), encodeMetaState(metaOf(leader)!), 'as the last entry left it')
+})
