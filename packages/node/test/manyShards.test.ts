@@ -1,11 +1,12 @@
 import t from 'tap'
-import { META_GROUP, toKeyString, utf8, type ClientRequest } from '@kvorum/model'
+import { groupId, META_GROUP, toKeyString, utf8, type ClientRequest } from '@kvorum/model'
 import {
   decodeMetaRow,
   encodeMetaCommand,
   encodeMetaState,
   META_ROW,
   rangesBetween,
+  wantedNodes,
   type MetaCommand,
 } from '@kvorum/placement'
 import { metaOf } from './merges.js'
@@ -48,4 +49,16 @@ t.test('entries of the meta group that are applied together write its row once',
   const stored = (): Uint8Array | undefined => leader.rows.get(toKeyString(META_ROW))?.value
   cluster.until(() => stored() !== undefined && decodeMetaRow(stored()!).applied >= before + 50)
   t.same(stored(), encodeMetaState(metaOf(leader)!), 'as the last entry left it')
+})
+
+t.test('a turn applies fewer changes of shards where there are many', async t => {
+  const cluster = clusterOf(100, { replicas: 3 })
+  const leader = cluster.leaderOf(META_GROUP)!
+  const applied = mostInTurn(leader, () => metaOf(leader)!.applied)
+  const group = groupId(5)
+  const nodes = wantedNodes(metaOf(leader)!, group)
+  const command = meta({ kind: 'placeShard', group, before: nodes, nodes, override: true })
+  const ids = Array.from({ length: 300 }, () => leader.request(command))
+  cluster.until(() => ids.every(id => leader.results.get(id)?.ok === true))
+  t.ok(applied() <= 150, `${applied()} entries in a turn`)
 })

@@ -92,6 +92,9 @@ const authChargeOf = (before: AuthState, { users, roles, tokens }: AuthState): n
     (roles === before.roles ? 0 : roles.size) +
     (tokens === before.tokens ? 0 : tokens.size))
 
+/** The same for each shard: a change of one copies the whole map, or the places of all. */
+const SHARD_CHARGE_BYTES = 8
+
 /** Takes up the next batch if there is one, and applies as much as one turn may. */
 export function driveApply(turn: Turn, group: Group): void {
   const { raft, machine, applying } = group
@@ -366,7 +369,7 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
     meta.configIndex = entry.index
   }
   const alarms = meta.alarms.version
-  const { shards: map, auth, level } = meta
+  const { shards: map, placement, auth, level } = meta
   const command = entry.kind === 'normal' ? decodeMetaCommand(entry.data) : null
   const outcome = command === null ? DONE : applyMetaCommand(meta, command, metaAuthRevision(entry.data))
   oracleEntryApplied(turn, group, entry, command)
@@ -378,6 +381,8 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
   if (command?.kind === 'finishMerge') hurryDuties(turn)
   for (const write of authWrites(auth, meta.auth)) overlayPut(turn.state.overlay, write)
   turn.applyBytesLeft -= authChargeOf(auth, meta.auth)
+  if (meta.shards !== map || meta.placement.shards !== placement.shards)
+    turn.applyBytesLeft -= SHARD_CHARGE_BYTES * map.shards.length
   if (meta.alarms.version !== alarms) {
     alarmsChanged(turn)
     tellRefused(turn)
