@@ -38,6 +38,22 @@ function mostInTurn(node: MiniNode, count: () => number): () => number {
   return () => most
 }
 
+/** How often the field is read from now on. */
+function readsOf<Owner extends object>(owner: Owner, field: keyof Owner): () => number {
+  let value = owner[field]
+  let reads = 0
+  Object.defineProperty(owner, field, {
+    get: () => {
+      reads++
+      return value
+    },
+    set: (next: typeof value) => {
+      value = next
+    },
+  })
+  return () => reads
+}
+
 t.test('entries of the meta group that are applied together write its row once', async t => {
   const cluster = clusterOf(40, { replicas: 3 })
   const leader = cluster.leaderOf(META_GROUP)!
@@ -61,4 +77,14 @@ t.test('a turn applies fewer changes of shards where there are many', async t =>
   const ids = Array.from({ length: 300 }, () => leader.request(command))
   cluster.until(() => ids.every(id => leader.results.get(id)?.ok === true))
   t.ok(applied() <= 150, `${applied()} entries in a turn`)
+})
+
+t.test('the answers to many commands of the meta group share one look at the shards', async t => {
+  const cluster = clusterOf(20)
+  const leader = cluster.leaderOf(META_GROUP)!
+  const looks = mostInTurn(leader, readsOf(leader.state.shards.shards[10]!, 'group'))
+  const command = meta({ kind: 'drainNode', node: leader.id, drain: false })
+  const ids = Array.from({ length: 50 }, () => leader.request(command))
+  cluster.until(() => ids.every(id => leader.results.get(id)?.ok === true))
+  t.ok(looks() < 10, `${looks()} looks in a turn`)
 })

@@ -2,6 +2,7 @@ import { META_GROUP, rangeContains, type AuthState } from '@kvorum/model'
 import type { SplitOperation } from '@kvorum/placement'
 import type { HeldAnswer } from '../calls/authFences.js'
 import { answerCall, openCall } from '../calls/calls.js'
+import { isCrowded } from '../consensus/beatOutbox.js'
 import { leads, metaOf } from '../state/membership.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { appliedFence, fenceHere } from '../transactions/fencing.js'
@@ -10,11 +11,12 @@ import { routeCall } from './dispatch.js'
 /** Users and roles as the meta group has them here; null while it has no state. */
 export const authOf = (state: NodeState): AuthState | null => metaOf(state)?.auth ?? null
 
-/** Answers at once where every shard is known to hold the newest change already. */
+/** Answers in this turn where every shard is known to hold the newest change already. Many shards are checked once for all answers. */
 export function answerWhenFenced(turn: Turn, held: Omit<HeldAnswer, 'fence'>): void {
   const fence = authOf(turn.state)?.fence ?? 0
   turn.state.authFences.held.push({ ...held, fence })
-  driveAuthChanges(turn)
+  if (isCrowded(turn.state)) turn.state.authFences.moved = true
+  else driveAuthChanges(turn)
 }
 
 /**
