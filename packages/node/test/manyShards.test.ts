@@ -1,16 +1,19 @@
 import t from 'tap'
-import { groupId, META_GROUP, toKeyString, utf8, type ClientRequest } from '@kvorum/model'
+import { groupId, LEVEL, META_GROUP, nodeId, toKeyString, utf8, type ClientRequest } from '@kvorum/model'
+import { joinAnswer } from '@kvorum/node'
 import {
   decodeMetaRow,
   encodeMetaCommand,
   encodeMetaState,
   META_ROW,
+  NO_INCARNATION,
   rangesBetween,
   wantedNodes,
   type MetaCommand,
 } from '@kvorum/placement'
 import { metaOf } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
+import { reply } from './requests.js'
 
 /** What a turn does must not grow with the square of the shards, nor with the shards for each request or entry. */
 
@@ -54,6 +57,9 @@ function readsOf<Owner extends object>(owner: Owner, field: keyof Owner): () => 
   return () => reads
 }
 
+/** How often one turn goes through all groups of the node at most. */
+const walksInTurn = (node: MiniNode): (() => number) => mostInTurn(node, readsOf(node.state.groups, 'values'))
+
 t.test('entries of the meta group that are applied together write its row once', async t => {
   const cluster = clusterOf(40, { replicas: 3 })
   const leader = cluster.leaderOf(META_GROUP)!
@@ -87,4 +93,21 @@ t.test('the answers to many commands of the meta group share one look at the sha
   const ids = Array.from({ length: 50 }, () => leader.request(command))
   cluster.until(() => ids.every(id => leader.results.get(id)?.ok === true))
   t.ok(looks() < 10, `${looks()} looks in a turn`)
+})
+
+t.test('a new member does not go through all its groups for each snapshot that it is offered', async t => {
+  const cluster = clusterOf(100)
+  const leader = cluster.leaderOf(META_GROUP)!
+  const peerUrls = ['http://n4']
+  const node = nodeId(4n)
+  reply(cluster.ask(leader, meta({ kind: 'addMember', node, peerUrls, learner: true, strict: false })))
+  const newcomer = cluster.join(
+    joinAnswer(leader.state, { peerUrls, incarnation: NO_INCARNATION, level: LEVEL }),
+  )
+  cluster.isLost = parcel => parcel.kind === 'snapshotPull' && parcel.group !== META_GROUP
+  const walks = walksInTurn(newcomer)
+  cluster.run(30 * HEARTBEAT)
+  const waiting = [...newcomer.state.groups.values()].filter(({ waitingOffer }) => waitingOffer !== null)
+  t.ok(waiting.length > 90)
+  t.ok(walks() < 10, `${walks()} times in a turn`)
 })

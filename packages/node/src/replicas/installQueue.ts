@@ -1,6 +1,7 @@
 import { LIMITS, META_GROUP, type Term } from '@kvorum/model'
 import { leaderNode } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
+import { installs } from './replicaRecords.js'
 import { beginInstall, type SnapshotOffer } from './snapshotInstall.js'
 
 /**
@@ -34,11 +35,9 @@ export function beginWaitingInstalls(turn: Turn): void {
 }
 
 /** One whose sender no longer leads is about to be given up, and holds no place. */
-function freePlaces({ groups }: NodeState): number {
-  let free: number = LIMITS.installsMax
-  for (const group of groups.values())
-    if (group.installing !== null && group.installing.from === leaderNode(group)) free--
-  return free
+function freePlaces(state: NodeState): number {
+  const held = installs(state).filter(group => group.installing!.from === leaderNode(group))
+  return LIMITS.installsMax - held.length
 }
 
 function isStillWanted({ raft }: Group, { offer: { from, base }, term }: WaitingOffer): boolean {

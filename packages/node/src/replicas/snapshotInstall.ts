@@ -36,6 +36,7 @@ import { afterNextSync, isWhole } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { restartWatchers, suspendWatchers } from '../watch/watchers.js'
 import { isTaken, mayClaimMore, reclaimRange } from './claims.js'
+import { installs } from './replicaRecords.js'
 
 /**
  * Replacing a shard's state by a snapshot, in persisted steps: mark the shard as half-installed, clear its old
@@ -84,6 +85,7 @@ export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): vo
     group: group.id,
     index: offer.base.index,
   })
+  turn.state.replicas.installing.add(group)
   group.installing = {
     from,
     pull: takeId(turn.state),
@@ -217,7 +219,7 @@ export function receiveChunk(
   from: NodeId,
   chunk: Extract<Parcel, { kind: 'snapshotChunk' }>,
 ): void {
-  const group = [...turn.state.groups.values()].find(candidate => candidate.installing?.pull === chunk.pull)
+  const group = installs(turn.state).find(candidate => candidate.installing?.pull === chunk.pull)
   const installing = group?.installing
   if (group === undefined || installing === null || installing === undefined) return
   if (from !== installing.from || !installing.asked || installing.phase !== 'pulling') return
