@@ -111,3 +111,23 @@ t.test('a new member does not go through all its groups for each snapshot that i
   t.ok(waiting.length > 90)
   t.ok(walks() < 10, `${walks()} times in a turn`)
 })
+
+t.test('a member that is behind many splits does not go through all its groups for each', async t => {
+  const cluster = clusterOf(2)
+  const [leader, , behind] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  cluster.isLost = parcel =>
+    parcel.kind === 'raft' &&
+    parcel.group === 2 &&
+    parcel.message.kind === 'append' &&
+    parcel.message.to === 3
+  for (let left = 30; left > 0; left--) {
+    reply(cluster.ask(leader, meta({ kind: 'splitShard', at: utf8(key(1 + left)), group: null })))
+    cluster.until(() => metaOf(behind)!.shards.shards.length === 33 - left)
+  }
+  const walks = walksInTurn(behind)
+  cluster.run(3 * HEARTBEAT)
+  t.equal(behind.state.groups.size, 3, 'the shard that it has still holds the keys of the others')
+  t.ok(walks() < 15, `${walks()} times in a turn`)
+  cluster.isLost = () => false
+  cluster.until(() => behind.state.groups.size === 33)
+})

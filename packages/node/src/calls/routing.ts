@@ -7,7 +7,7 @@ import {
   rangeCovers,
 } from '@kvorum/model'
 import { ownsOp } from '@kvorum/machine'
-import { halvesOf, type ShardMap, type SplitOperation } from '@kvorum/placement'
+import { descriptorOf, halvesOf, type ShardMap, type SplitOperation } from '@kvorum/placement'
 import { isFrozen, shardOfGroup } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import type { Group, NodeState } from '../state/state.js'
@@ -95,7 +95,7 @@ const needsNewest = (request: ClientRequest): boolean =>
 
 /** The keys that this replica lacks are on their way by a merge, so routing again would lead back here. */
 export function awaitsMerge({ shards }: NodeState, { id, machine }: Group): boolean {
-  const mapped = shards.shards.find(({ group }) => group === id)
+  const mapped = descriptorOf(shards, id)
   if (mapped === undefined || machine.shard === null) return false
   return (
     isFrozen(machine) ||

@@ -1,6 +1,13 @@
 import { META_GROUP, type Millis, type NodeId, type Term } from '@kvorum/model'
 import { SPLIT_BASE } from '@kvorum/machine'
-import { isTaken, placedShard, type MetaCommand, type MetaState } from '@kvorum/placement'
+import {
+  descriptorOf,
+  isTaken,
+  placedShard,
+  shardOf,
+  type MetaCommand,
+  type MetaState,
+} from '@kvorum/placement'
 import { isReadyToVote, proposeConfig } from '@kvorum/raft'
 import { openCall } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
@@ -70,9 +77,9 @@ const mayHaveSplitAhead = ({ raft, machine, stamping: { splits } }: Group): bool
  * Whether the next shard has yet to elect its first leader, as far as its replica here knows. It may need the vote of a member that
  * first needs a snapshot of this shard, and one that has left gets none.
  */
-function isRightHalfWaiting({ shards: { shards }, groups }: NodeState, left: Group): boolean {
-  const next = shards.find((_, at) => shards[at - 1]?.group === left.id)
-  const right = next === undefined ? undefined : groups.get(next.group)
+function isRightHalfWaiting({ shards, groups }: NodeState, left: Group): boolean {
+  const end = descriptorOf(shards, left.id)?.range.end ?? null
+  const right = end === null ? undefined : groups.get(shardOf(shards, end).group)
   if (right === undefined || right.quarantined !== null) return false
   return (right.raft?.commit ?? 0) <= SPLIT_BASE.index && (right.raft?.leader ?? 0) === 0
 }

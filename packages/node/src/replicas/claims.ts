@@ -1,4 +1,5 @@
 import { rangeContains, rangesOverlap, type GroupId, type KeyRange } from '@kvorum/model'
+import { descriptorOf, routeRanges, type ShardMap } from '@kvorum/placement'
 import { hasState } from '../state/groupMachine.js'
 import type { Group, NodeState } from '../state/state.js'
 import { metaOf } from '../state/membership.js'
@@ -7,7 +8,7 @@ import { metaOf } from '../state/membership.js'
 export const NO_KEYS: KeyRange = { start: new Uint8Array(0), end: new Uint8Array(0) }
 
 /** The keys that other replicas of this node have, or may have, rows of; also those that left and are not cleared yet. */
-function claimsOfOthers({ replicas, groups }: NodeState, besides: GroupId): KeyRange[] {
+function claimsOfOthers({ replicas, groups }: NodeState, besides: GroupId | null): KeyRange[] {
   const claims: KeyRange[] = []
   for (const { phase, range } of replicas.retired.values()) if (phase === 'clearing') claims.push(range)
   for (const { id, range } of groups.values()) if (id !== besides && range !== null) claims.push(range)
@@ -16,6 +17,10 @@ function claimsOfOthers({ replicas, groups }: NodeState, besides: GroupId): KeyR
 
 export const isTaken = (state: NodeState, range: KeyRange, besides: GroupId): boolean =>
   claimsOfOthers(state, besides).some(claim => rangesOverlap(claim, range))
+
+/** The shards of the map with keys that a replica of this node has, or may have, rows of. */
+export const takenShards = (state: NodeState, map: ShardMap): ReadonlySet<GroupId> =>
+  new Set(routeRanges(map, claimsOfOthers(state, null)).map(({ shard }) => shard.group))
 
 /** Deleting the rows of these keys would lose data. */
 export const isServedByOther = ({ groups }: NodeState, range: KeyRange, besides: GroupId): boolean =>
@@ -41,7 +46,7 @@ const isLoaded = ({ machine, range, quarantined }: Group): boolean =>
  */
 export function reclaimRange(state: NodeState, group: Group): boolean {
   if (!group.rangeLost) return true
-  const start = state.shards.shards.find(shard => shard.group === group.id)?.range.start
+  const start = descriptorOf(state.shards, group.id)?.range.start
   if (start === undefined || !areClaimsKnown(state)) return false
   let range: KeyRange = { start, end: null }
   for (const claim of claimsOfOthers(state, group.id))

@@ -5,7 +5,7 @@ import { waitForSnapshot } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { createShardHub } from '../watch/hub.js'
-import { areClaimsKnown, isTaken, NO_KEYS } from './claims.js'
+import { areClaimsKnown, NO_KEYS, takenShards } from './claims.js'
 import { takeDormant } from './dormant.js'
 import { emptyGroup, failsClosed } from './groups.js'
 
@@ -25,7 +25,8 @@ export function openMissing(turn: Turn): void {
     ({ group }) => !state.groups.has(group) && mayBeHere(state, meta, group),
   )
   if (missing.length === 0 || !areClaimsKnown(state)) return
-  for (const { group, range } of missing) if (!isTaken(state, range, group)) open(turn, group, own)
+  const taken = takenShards(state, meta.shards)
+  for (const { group } of missing) if (!taken.has(group)) open(turn, group, own)
 }
 
 /** Not a shard that is placed elsewhere, nor one that went from here and is not known to be gone. */

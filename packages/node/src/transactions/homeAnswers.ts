@@ -14,7 +14,7 @@ import {
   type TxnOp,
 } from '@kvorum/model'
 import { isHome } from '@kvorum/machine'
-import { MERGES_FROM_LEVEL } from '@kvorum/placement'
+import { descriptorOf, MERGES_FROM_LEVEL } from '@kvorum/placement'
 import { failCall, type Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { levelInUse, metaOf } from '../state/membership.js'
@@ -46,7 +46,7 @@ function mayHaveMerged(state: NodeState, group: Group): boolean {
   if (Math.max(levelInUse(state), state.levels.kept) < MERGES_FROM_LEVEL) return false
   const meta = metaOf(state)
   if (meta === null || meta.shards.shards.length + meta.operations.length < meta.nextGroup - 1) return true
-  const mapped = meta.shards.shards.find(shard => shard.group === group.id)
+  const mapped = descriptorOf(meta.shards, group.id)
   return mapped === undefined || mapped.epoch < group.machine.shard!.epoch
 }
 
