@@ -13,7 +13,7 @@ import {
 } from '@kvorum/placement'
 import { metaOf } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
-import { reply } from './requests.js'
+import { put, reply } from './requests.js'
 
 /** What a turn does must not grow with the square of the shards, nor with the shards for each request or entry. */
 
@@ -130,4 +130,17 @@ t.test('a member that is behind many splits does not go through all its groups f
   t.ok(walks() < 15, `${walks()} times in a turn`)
   cluster.isLost = () => false
   cluster.until(() => behind.state.groups.size === 33)
+})
+
+t.test('a put does not look at the logs of all shards that have written', async t => {
+  const cluster = clusterOf(40, { limits: { snapshotEntries: 20, catchUpEntries: 5 } })
+  const leader = cluster.leaderOf(META_GROUP)!
+  for (let i = 0; i < 40; i++) leader.request(put(key(i), 'v'))
+  cluster.run(3 * HEARTBEAT)
+  const reads = readsOf(leader.state.groups.get(groupId(30))!, 'logBytes')
+  for (let i = 0; i < 10; i++) reply(cluster.ask(leader, put(key(0), 'v')))
+  t.ok(reads() < 10, `${reads()} looks`)
+  for (let i = 0; i < 20; i++) leader.request(put(key(0), 'v'))
+  cluster.run(5 * HEARTBEAT)
+  t.ok(leader.state.groups.get(groupId(1))!.raft!.base.index > 20, 'a long log is still purged soon')
 })

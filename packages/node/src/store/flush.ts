@@ -21,6 +21,8 @@ export interface Flushing {
   lastAt: Millis
   /** When the logs are next compared with their budget. */
   budgetDue: Millis
+  /** When many groups have written: when they are next checked for a log to purge. */
+  purgeDue: Millis
   /** The next batch must be synced (to purge the log, or to finish an installed snapshot). */
   wantSync: boolean
   /** Layers that are in the store, kept until no fetch from before relies on them. */
@@ -54,6 +56,7 @@ export const createFlushing = (): Flushing => ({
   out: null,
   lastAt: 0,
   budgetDue: 0,
+  purgeDue: 0,
   wantSync: false,
   stored: [],
   flushed: new Map(),
@@ -70,8 +73,7 @@ export function driveFlush(turn: Turn): void {
     flushing.lastAt = turn.now
     return
   }
-  for (const group of flushing.dirty)
-    if (wantsPurge(turn, group) && !awaitsSync(flushing, group)) flushing.wantSync = true
+  noticeLongLogs(turn)
   const { flushBytes, flushRows } = options.limits
   const isLarge = overlay.activeBytes >= flushBytes || overlay.active.size >= flushRows
   if (isLarge || flushing.wantSync) cutBatch(turn)
@@ -90,6 +92,17 @@ export function driveFlush(turn: Turn): void {
     proven: isProven(turn.state),
   }
   turn.state.counters.flushes++
+}
+
+/** Thousands of groups may have written since the last batch, so many are checked once in a heartbeat and not in every turn. */
+function noticeLongLogs(turn: Turn): void {
+  const { flushing, options } = turn.state
+  if (flushing.dirty.size >= options.limits.sharedBeatGroupsMin) {
+    if (turn.now < flushing.purgeDue) return
+    flushing.purgeDue = turn.now + options.heartbeatMs
+  }
+  for (const group of flushing.dirty)
+    if (wantsPurge(turn, group) && !awaitsSync(flushing, group)) flushing.wantSync = true
 }
 
 /** Rows that are looked through at a start, and found whole, or replaced. Until then the next start has to look as well. */
