@@ -111,7 +111,7 @@ export function doDuties(turn: Turn): void {
   driveLevels(turn)
   driveShardOperations(turn, proposeMeta)
   driveMoves(turn)
-  tendRoster(turn)
+  tendRoster(turn, share)
   followMetaLeader(turn, meta)
 }
 

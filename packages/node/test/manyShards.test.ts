@@ -144,3 +144,17 @@ t.test('a put does not look at the logs of all shards that have written', async 
   cluster.run(5 * HEARTBEAT)
   t.ok(leader.state.groups.get(groupId(1))!.raft!.base.index > 20, 'a long log is still purged soon')
 })
+
+t.test('members that were removed long ago cost an idle member no walk through all groups', async t => {
+  const cluster = clusterOf(40)
+  const leader = cluster.leaderOf(META_GROUP)!
+  for (let id = 11n; id <= 30n; id++) {
+    const added = { node: nodeId(id), peerUrls: [`http://n${id}`], learner: true, strict: false }
+    reply(cluster.ask(leader, meta({ kind: 'addMember', ...added })))
+    reply(cluster.ask(leader, meta({ kind: 'removeMember', node: added.node, strict: false })))
+  }
+  cluster.run(3 * HEARTBEAT)
+  const walks = walksInTurn(leader)
+  cluster.run(3 * HEARTBEAT)
+  t.ok(walks() < 15, `${walks()} times in a turn`)
+})

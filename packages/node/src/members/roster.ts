@@ -100,10 +100,10 @@ export function heardWhere(turn: Turn, peer: Peer, said: readonly string[]): voi
   if (placeOf(peer).alsoAt.join() !== before.join()) tellTransport(turn)
 }
 
-/** What the roster alone does not say: done from time to time. */
-export function tendRoster(turn: Turn): void {
+/** What the roster alone does not say: done from time to time. `share`: the groups whose turn it is. */
+export function tendRoster(turn: Turn, share: Iterable<Group>): void {
   letGoLingering(turn)
-  recallCounted(turn)
+  recallCounted(turn, share)
   tellTurnedAway(turn)
   tellUnheard(turn)
   leaveIfRemoved(turn)
@@ -126,12 +126,12 @@ function tellTurnedAway(turn: Turn): void {
 }
 
 /** After a restart the groups here may still count somebody who is a member no more: it is a peer again. */
-function recallCounted(turn: Turn): void {
+function recallCounted(turn: Turn, share: Iterable<Group>): void {
   const { state } = turn
   const former = metaOf(state)?.membership.removed ?? []
   for (const { node, peerUrls } of former) {
     if (node === state.options.self || state.peers.has(node) || peerUrls.length === 0) continue
-    if (!isNamed(state, node)) continue
+    if (!isNamed(share, node)) continue
     state.peers.set(node, createPeer(node, peerUrls, state.peerRecords.get(node) ?? null))
     followRoster(turn, true)
   }
@@ -182,8 +182,8 @@ export function isNeededElsewhere(state: NodeState, node: NodeId): boolean {
   return [...state.groups.values()].some(group => group.id !== META_GROUP && countsIn(group, node))
 }
 
-const isNamed = (state: NodeState, node: NodeId): boolean =>
-  [...state.groups.values()].some(group => group.raft !== null && !group.raft.lost && countsIn(group, node))
+const isNamed = (groups: Iterable<Group>, node: NodeId): boolean =>
+  [...groups].some(group => group.raft !== null && !group.raft.lost && countsIn(group, node))
 
 function countsIn({ raft, machine, quarantined }: Group, node: NodeId): boolean {
   if (raft === null) return quarantined === null
