@@ -1,4 +1,4 @@
-import { LIMITS, META_GROUP, type Millis, type NodeId } from '@kvorum/model'
+import { LIMITS, META_GROUP, type Index, type Millis, type NodeId } from '@kvorum/model'
 import { clusterVersionOf, compareVersions, downgradeOf, minorOf, withDowngrade } from '@kvorum/placement'
 import { detachOldEntries } from '@kvorum/raft'
 import { proposeMeta } from './calls/metaProposals.js'
@@ -27,7 +27,8 @@ import { losePatienceWithOracle } from './revisions/leaderRevisions.js'
 import { driveBalance } from './shards/balancing.js'
 import { driveShardOperations } from './shards/shardOperations.js'
 import { mayLead } from './state/checking.js'
-import { leaderNode, leads } from './state/membership.js'
+import { hasNoDuties } from './state/idle.js'
+import { leaderNode, leads, metaOf } from './state/membership.js'
 import { hurryDuties, type Group, type NodeState, type Turn } from './state/state.js'
 import { keepLogBudget } from './store/logBudget.js'
 import { noticeUnfilled } from './store/repairs.js'
@@ -46,9 +47,11 @@ export interface Duties {
   due: Millis
   /** Which group comes next for what is done for a share of them at a time. */
   share: number
+  /** What the meta group had applied the last time. */
+  metaApplied: Index
 }
 
-export const createDuties = (): Duties => ({ due: 0, share: 0 })
+export const createDuties = (): Duties => ({ due: 0, share: 0, metaApplied: 0 })
 
 /** What a node sees to from time to time, without being asked. */
 export function doDuties(turn: Turn): void {
@@ -58,13 +61,13 @@ export function doDuties(turn: Turn): void {
   state.duties.due = turn.now + state.options.heartbeatMs
   tendWays(turn)
   tendSlowness(turn, lateMs)
-  leaveElections(turn)
+  const share = groupsInTurn(state)
+  leaveElections(turn, share)
   // A removed member may not hear what its groups are to do, so it hands over: but not to another removed one, which would hand back.
   const removed = isRemoved(state)
   const successor = successorOf(state)
-  const share = groupsInTurn(state)
   let elections = 0
-  for (const group of state.groups.values()) {
+  for (const group of concernsAll(state) ? state.groups.values() : groupsToVisit(state, share)) {
     if (elections < LIMITS.electionsPerTurnMax && openElection(turn, group)) elections++
     retryWaiting(turn, group)
     driveOrphans(turn, group)
@@ -81,7 +84,9 @@ export function doDuties(turn: Turn): void {
     else if (removed) makeWay(turn, group, node => node !== null && !state.roster.removed.includes(node))
     else if (state.slowness.cause !== null)
       makeWay(turn, group, node => successor(node) && isWell(state, turn.now, node))
+    group.isResting = hasNoDuties(group)
   }
+  state.duties.metaApplied = metaOf(state)?.applied ?? 0
   if (elections === LIMITS.electionsPerTurnMax) hurryDuties(turn)
   retryElsewhere(turn)
   tendReplicas(turn)
@@ -115,6 +120,22 @@ export function doDuties(turn: Turn): void {
   followMetaLeader(turn, meta)
 }
 
+/** Whether something outside a group may have given it work, so that those at rest are visited too. */
+function concernsAll(state: NodeState): boolean {
+  if (!isCrowded(state) || state.shards.shards.length === 1) return true
+  if (state.draining || state.slowness.cause !== null || isRemoved(state)) return true
+  return isCutOffFromOracle(state) || metaOf(state)?.applied !== state.duties.metaApplied
+}
+
+/** A call may begin to wait at a group that is not settled for it. */
+function groupsToVisit({ groups }: NodeState, share: ReadonlySet<Group>): Group[] {
+  const found: Group[] = []
+  for (const group of groups.values())
+    if (!group.isResting || group.waiting.length > 0 || group.follows.length > 0 || share.has(group))
+      found.push(group)
+  return found
+}
+
 /** Those that get the duties which can wait. */
 function groupsInTurn(state: NodeState): ReadonlySet<Group> {
   const groups = [...state.groups.values()]
@@ -125,7 +146,7 @@ function groupsInTurn(state: NodeState): ReadonlySet<Group> {
 const SHARES = 10
 
 /** Every round begins with the first one, however far past the end the last share reached. */
-export function nextShare<Item>(duties: Duties, all: readonly Item[]): Item[] {
+export function nextShare<Item>(duties: Pick<Duties, 'share'>, all: readonly Item[]): Item[] {
   const from = duties.share < all.length ? duties.share : 0
   duties.share = from + Math.ceil(all.length / SHARES)
   return all.slice(from, duties.share)

@@ -346,6 +346,7 @@ function settle(it: Turn): void {
     it.touched = new Set()
     it.state.counters.groupsSettled += groups.size
     for (const group of groups) {
+      group.isResting = false
       settleGroup(it, group)
       driveApply(it, group)
       driveHidden(it, group)

@@ -158,3 +158,33 @@ t.test('members that were removed long ago cost an idle member no walk through a
   cluster.run(3 * HEARTBEAT)
   t.ok(walks() < 15, `${walks()} times in a turn`)
 })
+
+t.test('the duties visit a shard at rest only with its share, and at once when it has work', async t => {
+  const cluster = clusterOf(39)
+  cluster.run(15 * HEARTBEAT)
+  const leader = cluster.leaderOf(7)!
+  const shards = [...leader.state.groups.values()].filter(({ id }) => id !== META_GROUP)
+  const visits = readsOf(shards[6]!, 'orphans')
+  cluster.run(30 * HEARTBEAT)
+  t.equal(visits(), 3)
+
+  const { revision } = leader.state.groups.get(groupId(7))!.machine.shard!
+  reply(cluster.ask(leader, put(key(6), 'v')))
+  cluster.run(HEARTBEAT)
+  t.ok(visits() > 3, 'after a write')
+
+  reply(cluster.ask(leader, meta({ kind: 'compact', revision: revision + 1 })))
+  cluster.run(3 * HEARTBEAT)
+  t.ok(
+    shards.every(({ machine }) => machine.shard!.compactRevision === revision + 1),
+    'all follow a compaction that only the meta group knows of',
+  )
+
+  cluster.run(3 * HEARTBEAT)
+  leader.put({ kind: 'drain' })
+  cluster.run(2 * HEARTBEAT)
+  t.notOk(
+    shards.some(({ raft }) => raft!.role === 'leader'),
+    'a member that stops hands all of them over',
+  )
+})

@@ -29,6 +29,7 @@ export const emptyGroup = (
   range,
   rangeLost: false,
   isDropped: false,
+  isResting: false,
   recovered,
   raft: null,
   machine: createGroupMachine(range === null ? 'meta' : 'shard'),

@@ -20,3 +20,12 @@ function isShardIdle({ machine, revisions }: Group): boolean {
   const waiting = [queued, asks, pending, resolves, drains]
   return splitting === 0 && waiting.every(list => list.length === 0)
 }
+
+/** The group is idle, and nothing in it waits for time to pass. */
+export function hasNoDuties(group: Group): boolean {
+  const { raft, machine, stamping, checking } = group
+  if (!isIdle(group) || raft!.lost || group.opening !== null || group.installing !== null) return false
+  if (group.quarantined !== null || !checking.trusted || group.own.compact?.done === false) return false
+  if (stamping.resolves.size > 0 || stamping.writes.size > 0) return false
+  return machine.revisions.transactions.records.length === 0
+}

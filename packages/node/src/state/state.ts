@@ -219,6 +219,8 @@ export interface Group {
   rangeLost: boolean
   /** It is wanted elsewhere and hears no leader, so other nodes answer for it: see replicas/dropped.ts. */
   isDropped: boolean
+  /** It had no duties at its last visit, and has not been settled since. Of many such groups, the duties visit only a share. */
+  isResting: boolean
   /** What the log remembered; raft is made of it once the state machine has been loaded. */
   recovered: RecoveredGroup | null
   raft: Raft | null

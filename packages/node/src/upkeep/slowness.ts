@@ -1,7 +1,7 @@
 import type { Level, Millis, NodeId } from '@kvorum/model'
 import { setReluctant } from '@kvorum/raft'
 import { shouldNotLead } from '../state/membership.js'
-import { note, sendTo, type NodeState, type Turn } from '../state/state.js'
+import { note, sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
 
 /**
  * Whether this member's disk or event loop is slow. If so it gives its leaderships to members that are not, and leaves
@@ -16,6 +16,8 @@ export interface Slowness {
   lateSince: Millis
   lateAt: Millis
   toldAt: Millis
+  /** Whether its replicas were last told to let others come first in elections. */
+  leavesElections: boolean
 }
 
 export type SlowCause = 'disk' | 'event loop'
@@ -33,6 +35,7 @@ export const createSlowness = (): Slowness => ({
   lateSince: Infinity,
   lateAt: -Infinity,
   toldAt: -Infinity,
+  leavesElections: false,
 })
 
 /** The middle one of the latest samples counts: a single pause is no reason to do anything. */
@@ -124,11 +127,13 @@ export function heardSlow({ state, now }: Turn, from: NodeId): void {
   if (peer !== undefined) peer.slowUntil = now + BELIEVED_FOR * state.options.electionTimeoutMs
 }
 
-/** The others come first in elections while this member is slow and one of them is not. */
-export function leaveElections({ state, now }: Turn): void {
+/** The others come first in elections while this member is slow and one of them is not. `share`: the groups whose turn it is. */
+export function leaveElections({ state, now }: Turn, share: Iterable<Group>): void {
   const isSlow =
     state.slowness.cause !== null && [...state.peers.keys()].some(node => isWell(state, now, node))
-  for (const { raft } of state.groups.values()) if (raft !== null) setReluctant(raft, isSlow)
+  const groups = isSlow || state.slowness.leavesElections ? state.groups.values() : share
+  state.slowness.leavesElections = isSlow
+  for (const { raft } of groups) if (raft !== null) setReluctant(raft, isSlow)
 }
 
 /** Another member that is there and has not said that it is slow. */
