@@ -1,5 +1,11 @@
 import { META_GROUP, type GroupId, type MergeStep, type ShardStep, type SplitStep } from '@kvorum/model'
-import { MERGES_FROM_LEVEL, replicasAfter, wantedNodes, type MetaState } from '@kvorum/placement'
+import {
+  descriptorOf,
+  MERGES_FROM_LEVEL,
+  replicasAfter,
+  wantedNodes,
+  type MetaState,
+} from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
 import { leads, metaOf } from '../state/membership.js'
@@ -49,7 +55,7 @@ function lookForLeaders(turn: Turn, meta: MetaState): void {
 }
 
 function lookFor(turn: Turn, meta: MetaState, group: GroupId): void {
-  const shard = meta.shards.shards.find(each => each.group === group)
+  const shard = descriptorOf(meta.shards, group)
   if (shard === undefined) return
   turn.state.balancing.looking.add(group)
   askOwn(turn, { kind: 'follow', group, range: shard.range, after: 0 }, ({ state }, result) => {
