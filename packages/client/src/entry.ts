@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer'
+import { inspect, type InspectOptions } from 'node:util'
 import { fromUtf8 } from '@kvorum/model'
 import type { pb } from '@kvorum/protocol'
 
@@ -39,5 +41,18 @@ export class Entry {
     return JSON.parse(this.text())
   }
 }
+
+// Defined outside the class, so that it is no part of the public type.
+Object.defineProperty(Entry.prototype, inspect.custom, { value: printed, writable: true, configurable: true })
+
+/** What `console.log` shows. */
+function printed(this: Entry, _depth: number, options: InspectOptions): string {
+  const { key, value, createRevision, modRevision, version, lease } = this
+  const fields = { key: readable(key), value: readable(value), createRevision, modRevision, version, lease }
+  return `Entry ${inspect(fields, { ...options, depth: 1 })}`
+}
+
+const readable = (bytes: Uint8Array): string | Buffer =>
+  isUtf8(bytes) ? fromUtf8(bytes) : Buffer.from(bytes)
 
 export const entryOf = (kv: pb.KeyValue | null): Entry | null => (kv === null ? null : new Entry(kv))
