@@ -117,6 +117,7 @@ const NAMES = {
   addMember: { ...call, learner: true },
   hashKv: { ...call, revision: true },
   snapshot: { signal: true },
+  wait: { signal: true },
   call,
   connect,
   discovery,
@@ -156,6 +157,7 @@ function checkSignal(given: unknown): void {
 
 const TITLES: Partial<Record<keyof typeof NAMES, string>> = {
   call: 'the options of a call',
+  wait: 'the options of a wait',
   txn: 'a transaction',
   comparison: 'a comparison',
 }

@@ -66,6 +66,8 @@ t.test('what would mean something else is refused before anything is sent', asyn
     [put('v', { signal: new AbortController() }), /signal must be an AbortSignal.*not an object/],
     [put('v', { signal: null }), /signal must be an AbortSignal.*not null/],
     [() => js.lock('l', { signal: 5 }), /signal must be an AbortSignal/],
+    [() => db.queue('q').take({ timeoutMs: 5 } as object), /a wait cannot have "timeoutMs".*signal/],
+    [() => db.barrier('b').passed({ timeoutMs: 5 } as object), /a wait cannot have "timeoutMs".*signal/],
     [() => js.watch('k', { signal: new AbortController() }), /signal must be an AbortSignal/],
     [() => connect({ endpoints: server.endpoint, signal: {} as never }), /signal must be an AbortSignal/],
     [() => db.get('k', { revision: NaN }), /revision must be a whole number, not the number NaN/],

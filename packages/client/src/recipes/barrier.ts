@@ -26,6 +26,7 @@ export class Barrier {
 
   /** Resolves once no client holds the barrier. */
   async passed(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    checkNames('wait', options)
     const prefix = this.#folder
     for (;;) {
       const { count, revision } = await this.#db.range({ prefix }, { ...options, countOnly: true })

@@ -75,6 +75,7 @@ export class Queue {
    * returned to the queue in the background.
    */
   async take(options: { readonly signal?: AbortSignal } = {}): Promise<Job> {
+    checkNames('wait', options)
     for (;;) {
       const taken = await this.#db.range({ prefix: this.#taken }, { ...options, keysOnly: true })
       const names = new Set(taken.entries.map(({ key }) => toKeyString(key.subarray(this.#taken.length))))
