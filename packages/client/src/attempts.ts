@@ -44,7 +44,7 @@ export class Attempts {
   }
 
   /** Resolves when it is time for the next attempt. Rejects with `error` if there is none. */
-  async pauseOrThrow(error: unknown): Promise<void> {
+  async pauseOrThrow(error: unknown, closing: AbortSignal): Promise<void> {
     if (!(error instanceof KvorumError) || !error.retryable) throw error
     const { clock, logger } = this.#settings
     const failures = ++this.#failures
@@ -55,7 +55,7 @@ export class Attempts {
     if (failures >= this.#retry.attemptsMax || clock.now() + pause >= this.#deadline) throw error
     this.hasRenewedToken ||= isAboutToken
     logger.debug({ code: error.code, failures, pause }, 'call failed, trying again')
-    if (pause > 0) await sleep(clock, pause)
+    if (pause > 0) await sleep(clock, pause, closing)
   }
 }
 

@@ -231,7 +231,7 @@ export class Transport {
             ? error
             : this.#failed(error, kind, sent.endpoint, sent.headers, attempts.hasRenewedToken)
         if (failure instanceof KvorumError && !failure.indeterminate) call.mayHaveEffect = false
-        await attempts.pauseOrThrow(failure)
+        await attempts.pauseOrThrow(failure, this.closing)
         if (call.aborted !== null) throw failure
       }
     }

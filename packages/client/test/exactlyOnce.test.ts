@@ -49,6 +49,31 @@ t.test('a write whose answer is lost is sent again as the same', async t => {
   t.equal(fake.count(OPEN), 1)
 })
 
+t.test('a write that is pausing before a retry rejects as soon as the client is closed', async t => {
+  const clock = new ManualClock()
+  const timers = t.capture(clock, 'timer', clock.timer.bind(clock))
+  const { db } = await rigged(t, [LOST], { clock, retry: { initialMs: 246 } })
+  let failure: unknown = null
+  db.put('k', 'v').catch((error: unknown) => (failure = error))
+  await until(() => timers.calls.some(({ args }) => args[0] === 123), 'the pause')
+  await db.close()
+  await until(() => failure !== null, 'the write rejects')
+  t.match(failure, { code: 'ERR_KV_CLOSED', outcome: 'unknown' })
+  t.equal(clock.pending, 0)
+})
+
+t.test('a read that is pausing before a retry leaves no timer behind when the client is closed', async t => {
+  const clock = new ManualClock()
+  const timers = t.capture(clock, 'timer', clock.timer.bind(clock))
+  const { db, fake } = await rigged(t, [], { clock, retry: { initialMs: 246 } })
+  fake.unary('etcdserverpb.KV/Range', () => LOST)
+  const read = t.rejects(db.get('k'), { code: 'ERR_KV_CLOSED' })
+  await until(() => timers.calls.some(({ args }) => args[0] === 123), 'the pause')
+  await db.close()
+  await read
+  t.equal(clock.pending, 0)
+})
+
 t.test('a refusal that judges the write holds for all its sendings', async t => {
   const { db } = await rigged(t, [LOST, REFUSED])
   await t.rejects(db.put('k', 'v', { keepValue: false }), {

@@ -122,7 +122,10 @@ t.test('a read that keeps timing out gets longer attempts, so that a large one c
   const clock = new ManualClock()
   const attempts = new Attempts(settingsOf({ endpoints: '127.0.0.1:1', clock }), { timeoutMs: HOUR_MS })
   const after = async (code: KvorumErrorCode): Promise<number> => {
-    const paused = attempts.pauseOrThrow(new KvorumError(code, 'failed', { retryable: true }))
+    const paused = attempts.pauseOrThrow(
+      new KvorumError(code, 'failed', { retryable: true }),
+      new AbortController().signal,
+    )
     clock.advance(10_000)
     await paused
     return attempts.timeoutMs('read')

@@ -6,6 +6,7 @@ import { codeOf, type CallKind } from '../classify.js'
 import { sleep } from '../clock.js'
 import { inDoubt, KvorumError } from '../error.js'
 import type { Headers } from '../headers.js'
+import { linkSignals } from '../linkedSignal.js'
 import { METHODS, type Method } from '../method.js'
 import { retryOf, timeoutOf, type Settings } from '../options.js'
 import type { OpenStream } from '../transport.js'
@@ -110,7 +111,8 @@ class OnceChannel implements Channel {
           const left = Math.max(deadline - clock.now(), 1)
           return await send(Math.min(left, attemptTimeoutMs), session.headers(sequence), doubt !== null)
         } catch (error) {
-          if (options.signal?.aborted === true) throw doubt === null ? error : inDoubt(error)
+          const isGivenUp = options.signal?.aborted === true || this.closing.aborted
+          if (isGivenUp) throw doubt === null ? error : inDoubt(error)
           if (!(error instanceof KvorumError) || JUDGED.has(error.code)) throw error
           // Servers send a write on to each other more than once: nobody can tell whether it was carried out before.
           if (error.code === SESSION_GONE) session.lease.gone()
@@ -119,13 +121,19 @@ class OnceChannel implements Channel {
           const pause = backoffMs(retry, failures, clock.random())
           const isLast = failures >= retry.attemptsMax || clock.now() + pause >= deadline
           const mayAgain = error.retryable || error.outcome === 'unknown'
-          if (!mayAgain || isLast || session.lease.isOver || this.closing.aborted) throw doubt ?? error
-          // If it is aborted, the next attempt says so and sends nothing.
-          await sleep(clock, pause, options.signal).catch(() => undefined)
+          if (!mayAgain || isLast || session.lease.isOver) throw doubt ?? error
+          await this.#pause(pause, options.signal)
         }
       }
     } finally {
       session.end(sequence)
     }
+  }
+
+  /** Ends early if the call is aborted or the client is closed. The next attempt then says so and sends nothing. */
+  async #pause(ms: number, given: AbortSignal | undefined): Promise<void> {
+    const { signal, unlink } = linkSignals(given, this.closing)
+    await sleep(this.settings.clock, ms, signal).catch(() => undefined)
+    unlink()
   }
 }
