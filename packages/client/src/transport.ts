@@ -22,6 +22,10 @@ const TOKEN_REFUSED: ReadonlySet<string> = new Set([
   'etcdserver: invalid auth token',
   'etcdserver: revision of auth store is old',
   'etcdserver: user name is empty',
+  // Some of etcd's maintenance calls report the same three in its internal words.
+  'auth: invalid auth token',
+  'auth: revision in header is old',
+  'auth: user name is empty',
 ])
 
 /** What the choice of servers asks in the background: a few things of each. */

@@ -148,3 +148,24 @@ t.test('a snapshot comes in pieces, and can be given up', async t => {
   server.duplex(SNAPSHOT, stream => void stream.on('data', () => server.cut()))
   await t.rejects(fresh.snapshot().next(), { name: 'KvorumError', retryable: true })
 })
+
+/** A server that issues the tokens t1, t2 and so on. */
+async function signedIn(t: Test): Promise<{ server: FakeServer; db: KvorumClient }> {
+  const server = await FakeServer.start(t)
+  let issued = 0
+  server.unary('etcdserverpb.Auth/Authenticate', () => ({ header, token: `t${++issued}` }))
+  const db = await connect({ endpoints: server.endpoint, auth: { username: 'root', password: 'secret' } })
+  t.teardown(() => db.close())
+  return { server, db }
+}
+
+t.test('maintenance calls get a new token when etcd refuses the old one in its internal words', async t => {
+  for (const text of ['invalid auth token', 'revision in header is old', 'user name is empty']) {
+    const { server, db } = await signedIn(t)
+    const refused = { code: status.UNKNOWN, details: `auth: ${text}` }
+    server.unary(HASH_KV, (_, metadata) =>
+      metadata.get('token')[0] === 't1' ? refused : { header, hash: 5 },
+    )
+    t.match(await db.hashKv(server.endpoint), { hash: 5 }, text)
+  }
+})
