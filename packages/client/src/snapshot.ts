@@ -1,3 +1,5 @@
+import { TokenRefused } from './attempts.js'
+import { KvorumError } from './error.js'
 import { linkSignals } from './linkedSignal.js'
 import { METHODS } from './method.js'
 import { openedUnless } from './opening.js'
@@ -17,7 +19,15 @@ export async function* snapshotPieces(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<SnapshotPiece, void, undefined> {
   const ended = linkSignals(signal, transport.closing)
+  let hasBegun = false
   try {
+    for await (const piece of download(transport, ended.signal)) {
+      hasBegun = true
+      yield piece
+    }
+  } catch (error) {
+    if (hasBegun || !(error instanceof KvorumError && error.cause instanceof TokenRefused)) throw error
+    // The token had expired. The next stream gets a new one.
     yield* download(transport, ended.signal)
   } finally {
     ended.unlink()

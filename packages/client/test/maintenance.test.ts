@@ -169,3 +169,32 @@ t.test('maintenance calls get a new token when etcd refuses the old one in its i
     t.match(await db.hashKv(server.endpoint), { hash: 5 }, text)
   }
 })
+
+t.test('a snapshot gets a new token once, and only before its first piece', async t => {
+  const { server, db } = await signedIn(t)
+  const refused = { code: status.UNAUTHENTICATED, details: 'etcdserver: invalid auth token' }
+  const piece = { blob: Buffer.from('one'), remaining_bytes: 0 }
+  server.duplex(SNAPSHOT, stream => {
+    stream.on('data', () => {
+      if (stream.metadata.get('token')[0] === 't1') stream.emit('error', refused)
+      else stream.write(piece, () => stream.end())
+    })
+  })
+  const pieces: SnapshotPiece[] = []
+  for await (const each of db.snapshot()) pieces.push(each)
+  t.match(pieces, [{ bytes: piece.blob }])
+
+  server.duplex(SNAPSHOT, stream => void stream.on('data', () => stream.emit('error', refused)))
+  await t.rejects(db.snapshot().next(), { code: 'ERR_KV_AUTH_TOKEN_INVALID' })
+  t.equal(server.count(SNAPSHOT), 4)
+
+  let refuse = (): unknown => null
+  server.duplex(SNAPSHOT, stream => {
+    refuse = () => stream.emit('error', refused)
+    stream.on('data', () => stream.write(piece))
+  })
+  const begun = db.snapshot()
+  await begun.next()
+  refuse()
+  await t.rejects(begun.next(), { code: 'ERR_KV_AUTH_TOKEN_INVALID' })
+})
