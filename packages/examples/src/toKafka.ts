@@ -1,5 +1,5 @@
 import type { Message, Producer } from 'kafkajs'
-import type { ChangeBatch, Keyspace } from 'kvorum'
+import { KvorumError, sleep, type ChangeBatch, type Keyspace } from 'kvorum'
 
 export interface ToKafkaOptions {
   /** The keys whose changes are sent. */
@@ -11,6 +11,7 @@ export interface ToKafkaOptions {
 
 /** By default, Kafka refuses a batch above 1 MiB. This leaves room for the headers of the messages. */
 const BYTES_MAX = 2 ** 19
+const AGAIN_MS = 1_000
 
 /**
  * Sends every change under a prefix to a Kafka topic, in order and at least once. Run it in several processes: one
@@ -18,11 +19,34 @@ const BYTES_MAX = 2 ** 19
  * as compacted topics expect. If kvorum compacts changes before they are sent, all keys are sent again, but the deletes
  * from that period never reach the topic.
  *
+ * While kvorum is unreachable, the feed waits. It rejects if Kafka fails, or if waiting cannot help.
+ *
  *     const producer = new Kafka({ brokers: ['localhost:9092'] }).producer({ idempotent: true })
  *     await producer.connect()
  *     await toKafka(db, producer, { prefix: 'orders/', topic: 'orders', signal })
  */
 export async function toKafka(
+  db: Keyspace,
+  producer: Pick<Producer, 'send'>,
+  options: ToKafkaOptions,
+): Promise<void> {
+  for (;;) {
+    try {
+      return await feed(db, producer, options)
+    } catch (error) {
+      if (!isOutage(error)) throw error
+      await sleep(db.clock, AGAIN_MS, options.signal)
+    }
+  }
+}
+
+/** An outage ends the stream in every process, including those that were waiting to take over. */
+const isOutage = (error: unknown): boolean =>
+  error instanceof KvorumError && (error.retryable || LOST.has(error.code))
+
+const LOST: ReadonlySet<string> = new Set(['ERR_KV_LEASE_LOST', 'ERR_KV_LEASE_NOT_FOUND', 'ERR_KV_LOCK_LOST'])
+
+async function feed(
   db: Keyspace,
   producer: Pick<Producer, 'send'>,
   { prefix, topic, signal }: ToKafkaOptions,

@@ -85,3 +85,21 @@ t.test('a batch that is larger than Kafka accepts is sent in parts', async t => 
     )
   })
 })
+
+t.test('the feed resumes after an outage that outlasts its lease, and ends with its client', async t => {
+  await simulate({ seed: 7, nodes: 1 }, async ({ db, connect, clock, faults }) => {
+    const topic = new Topic()
+    const feeder = connect()
+    const { signal } = new AbortController()
+    const running = toKafka(feeder, topic, { prefix: 'orders/', topic: TOPIC, signal })
+    await Promise.race([running, clock.sleep(1_000)])
+    faults.crash(faults.leader!)
+    await Promise.race([running, clock.sleep(30_000)])
+    faults.heal()
+    await db.put('orders/1', 'a')
+    await Promise.race([running, clock.sleep(20_000)])
+    t.ok(topic.has('orders/1', 'a'))
+    await feeder.close()
+    await running
+  })
+})
