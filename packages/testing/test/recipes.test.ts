@@ -192,3 +192,17 @@ t.test('leaders ends without an error when the client is closed', async t => {
     t.same(await next, { done: true, value: undefined })
   })
 })
+
+t.test('a lock is released even if the connection is lost during the release', async t => {
+  await simulate(ONE_NODE, async ({ db, faults }) => {
+    let failures = 0
+    for (let round = 0; round < 30; round++) {
+      const lock = await db.lock(`l${round}`, { ttl: 600 })
+      faults.lossChance = 0.15
+      await lock.release().catch(() => failures++)
+      faults.lossChance = 0
+    }
+    t.equal(failures, 0)
+    t.equal(await db.count({ prefix: 'l' }), 0)
+  })
+})
