@@ -54,8 +54,11 @@ async function main(): Promise<void> {
   const clusters = new Clusters()
   const sides = await openSides(clusters)
   try {
-    for (let round = 0; round < Number(values.rounds); round++)
-      for (const load of loads) for (const side of sides) await takeTurn(side, load)
+    for (let round = 0; round < Number(values.rounds); round++) {
+      // The first one on a cluster finds it cold.
+      const order = round % 2 === 0 ? sides : sides.toReversed()
+      for (const load of loads) for (const side of order) await takeTurn(side, load)
+    }
     process.stdout.write(`${report(sides, loads)}\n`)
   } finally {
     for (const { client } of sides) client.close()
