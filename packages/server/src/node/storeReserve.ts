@@ -55,10 +55,9 @@ async function grow(file: string, from: number, to: number): Promise<boolean> {
   let handle: FileHandle | null = null
   try {
     handle = await open(file, constants.O_WRONLY | constants.O_CREAT, 0o600)
-    for (let at = from; at < to;) {
-      const piece = unevenBytes(Math.min(LEAST_BYTES, to - at))
-      at += (await handle.write(piece, 0, piece.length, at)).bytesWritten
-    }
+    const piece = unevenBytes(LEAST_BYTES)
+    for (let at = from; at < to;)
+      at += (await handle.write(piece, 0, Math.min(piece.length, to - at), at)).bytesWritten
     await handle.datasync()
     return true
   } catch {
