@@ -109,7 +109,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'shards',
     draw: 7,
-    seeds: [1],
+    seeds: [2],
     breaks: 'I46',
   },
   {
