@@ -313,7 +313,7 @@ const RECIPES: Readonly<Record<string, (t: Test, db: KvorumClient, other: Kvorum
     t.equal(await orders.get('1'), null)
     await db.put('orders/2', '{}')
     await t.rejects(orders.get('2'), { code: 'ERR_KV_VALUE_INVALID', message: /of 2 .* it has no item/ })
-    t.throws(() => orders.put('3', undefined as never), { code: 'ERR_KV_INVALID_ARGUMENT' })
+    await t.rejects(orders.put('3', undefined as never), { code: 'ERR_KV_INVALID_ARGUMENT' })
   },
 
   'a service is found, and registered again when its lease was lost': async (t, db, other) => {
