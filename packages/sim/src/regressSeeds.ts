@@ -510,4 +510,11 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'a restarted node repeated the split of an absorbed shard, and the check expected its deleted state',
   },
+  {
+    seed: 9850,
+    profile: 'swarm',
+    draw: 13,
+    found:
+      'the store synced a put while the rest of its batch waited, and the check compared it with what Raft had heard',
+  },
 ]

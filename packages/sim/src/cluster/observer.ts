@@ -297,7 +297,8 @@ export class Observer {
   }
 
   /** Follower; appended, installed or purged; leader; positions; progress. */
-  #look(replica: ReplicaView, { id }: Group, raft: Raft): void {
+  #look(replica: ReplicaView, group: Group, raft: Raft): void {
+    const { id } = group
     const { at } = replica
     const { invariants } = this
     const record = invariants.ledger.replica(at)!
@@ -323,7 +324,7 @@ export class Observer {
       invariants.observe({ kind: 'purged', at, index: raft.base.index })
     }
     if (changed && leads) invariants.observe({ kind: 'leader', at, term: raft.term })
-    this.#positions(record, replica, raft)
+    this.#positions(record, replica, group, raft)
     if (!leads) return
     this.#progress(at, raft)
     this.#backpressure.leader(id, raft, fresh)
@@ -338,10 +339,15 @@ export class Observer {
     this.invariants.observe({ kind: 'installed', at, base, keep: known, config })
   }
 
-  #positions(record: ReplicaRecord, replica: ReplicaView, raft: Raft): void {
+  #positions(record: ReplicaRecord, replica: ReplicaView, { applying, machine }: Group, raft: Raft): void {
     const { at } = replica
     const before = record.positions
-    const now = positionsOf(raft, record.storeDurable)
+    // Raft hears of applied entries only at the end of their batch, and the store may sync the first ones before that.
+    const isMidBatch = applying.waiting && record.storeDurable <= machine.applied
+    const durable = isMidBatch
+      ? Math.min(record.storeDurable, Math.max(raft.applied, before.snapshot))
+      : record.storeDurable
+    const now = positionsOf(raft, durable)
     replica.refills = raft.lost || (replica.refills && now.applied < before.applied)
     // It may have installed a snapshot and lost it again in one turn.
     const snapshot = Math.max(before.snapshot, Math.min(now.snapshot, now.purged))
