@@ -3,6 +3,9 @@ import { shardAfter, type BalanceCluster, type BalancePolicy } from './cluster.j
 import { carry, loadsOf } from './loads.js'
 import { mendShard } from './mending.js'
 
+/** A pass repairs one fault of each shard, and no shard has this many. Repairs that went in a circle would hang the node. */
+const PASSES_MAX = 64
+
 /**
  * Whether a node can be emptied: every replica it holds finds another place, as the others are now. What is missing
  * for a moment is taken for missing, and what moves for having moved.
@@ -14,8 +17,7 @@ export function canDrain(cluster: BalanceCluster, policy: BalancePolicy, leaving
   const shards = cluster.shards.map(shard => ({ ...shard, settled: true }))
   const loads = loadsOf({ nodes, shards })
   const eager = { ...policy, steadyAfterMs: 0 }
-  // Every repair removes one fault of one shard and adds none, so this ends.
-  for (let hasMoved = true; hasMoved;) {
+  for (let passes = 0, hasMoved = true; hasMoved && passes < PASSES_MAX; passes++) {
     hasMoved = false
     for (const [at, shard] of shards.entries()) {
       const step = mendShard(shard, loads, eager)
