@@ -9,6 +9,7 @@ import {
   type TransportOptions,
 } from '@kvorum/peer'
 import { encodePreface, type Lane } from '#src/preface.js'
+import { freePort } from './freePort.js'
 
 export const CLUSTER = clusterId(0xc1n)
 export const A = nodeId(1n)
@@ -103,11 +104,7 @@ export async function startNode(
 
 /** An address on which nothing listens yet. */
 export async function freeAddress(): Promise<Address> {
-  const server = createServer()
-  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise(resolve => server.close(resolve))
-  return { host: '127.0.0.1', port }
+  return { host: '127.0.0.1', port: await freePort() }
 }
 
 /** Two nodes that know each other. */

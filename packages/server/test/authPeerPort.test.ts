@@ -1,25 +1,17 @@
 import { connect as connectHttp2 } from 'node:http2'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { createClusterNode, SILENT, startServer } from '@kvorum/server'
 import { RPCS } from '@kvorum/protocol'
 import { bytes, Caller } from './caller.js'
+import { freePort } from './freePort.js'
 import { configOf, dial, until, type Running } from './harness.js'
 
 t.setTimeout(300_000)
 
 const AUTH = 'etcdserverpb.Auth'
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await new Promise(resolve => server.once('listening', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise(resolve => server.close(resolve))
-  return port
-}
 
 /** Whether anything at all comes back on a call of its own connection. */
 function isAnswered(port: number, path: string, token: string): Promise<boolean> {

@@ -6,6 +6,7 @@ import { createAuthority, SILENT } from '@kvorum/server'
 import { setUpTls } from '#src/tls/setup.js'
 import { Certificates } from './certificates.js'
 import { configOf, dial, until, type Wire } from './harness.js'
+import { freePort } from './freePort.js'
 
 const files = await Certificates.create()
 t.teardown(() => files.remove())
@@ -93,20 +94,10 @@ async function start(
 
 /** A listens as a member should and dials B's address; B dials A with the certificate in question. */
 async function pair(t: Test, name: string, extra: readonly string[] = []): Promise<[Started, Started]> {
-  const hole = await dialless()
+  const hole = await freePort()
   const a = await start(t, A, 'member', hole, 0, extra)
   const b = await start(t, B, name, a.port, 0, extra)
   return [a, b]
-}
-
-/** A port on which nothing listens. */
-async function dialless(): Promise<number> {
-  const { createServer } = await import('node:net')
-  const server = createServer()
-  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as { port: number }
-  await new Promise(resolve => server.close(resolve))
-  return port
 }
 
 t.test('a member with the right certificate comes up', async t => {
@@ -133,7 +124,7 @@ for (const [what, name, said] of WRONG)
   })
 
 t.test('a server certificate that does not cover the dialled host is not talked to', async t => {
-  const a = await start(t, A, 'elsewhere', await dialless(), 0)
+  const a = await start(t, A, 'elsewhere', await freePort(), 0)
   const b = await start(t, B, 'member', a.port, 0)
   await until(() => b.events.strangers.length > 0, 'the refusal')
   t.match(b.events.strangers[0], /TLS connection failed: .*127\.0\.0\.1 is not in the cert/)
@@ -142,7 +133,7 @@ t.test('a server certificate that does not cover the dialled host is not talked 
 })
 
 t.test('no certificate at all', async t => {
-  const a = await start(t, A, 'member', await dialless(), 0)
+  const a = await start(t, A, 'member', await freePort(), 0)
   const refused = await new Promise(resolve => {
     const socket = connectTls({ port: a.port, host: '127.0.0.1', rejectUnauthorized: false })
     socket.on('error', () => resolve(true))
@@ -154,7 +145,7 @@ t.test('no certificate at all', async t => {
 })
 
 t.test('no TLS at all', async t => {
-  const a = await start(t, A, 'member', await dialless(), 0)
+  const a = await start(t, A, 'member', await freePort(), 0)
   const wire = await dial(a.port)
   wire.socket.write(Buffer.alloc(64))
   await until(wire.closed, 'the end')
@@ -179,14 +170,14 @@ t.test('any certificate of the authority, where that is asked for', async t => {
 })
 
 t.test('--peer-auto-tls: encrypted, and nothing proven', async t => {
-  const a = await start(t, A, 'auto', await dialless(), 0)
+  const a = await start(t, A, 'auto', await freePort(), 0)
   const b = await start(t, B, 'auto', a.port, 0)
   await until(() => b.events.ups === 1, 'the connection')
   t.strictSame([...a.events.strangers, ...b.events.strangers], [])
 })
 
 t.test('stalled handshakes do not keep a member out', async t => {
-  const a = await start(t, A, 'member', await dialless(), 0)
+  const a = await start(t, A, 'member', await freePort(), 0)
   const wires: Wire[] = []
   for (let i = 0; i < 1000; i++) wires.push(await dial(a.port))
   const b = await start(t, B, 'member', a.port, 0)
