@@ -1,5 +1,5 @@
 import t from 'tap'
-import { fromUtf8, groupId, pointRange, utf8 } from '@kvorum/model'
+import { fromUtf8, groupId, pointRange, utf8, type KeyRange } from '@kvorum/model'
 import { DEFAULT_BALANCE, type BalanceOptions } from '@kvorum/node'
 import { notePresence, planOf } from '#src/shards/balanceView.js'
 import { receiveLoads } from '#src/shards/shardLoads.js'
@@ -26,12 +26,28 @@ function keepAsking(cluster: MiniCluster, rounds: number, ask: (round: number) =
   }
 }
 
-t.test('replicas come to rest although reads are not counted where a replica serves them', async t => {
-  const starts = ['', 'b', 'c', 'd', 'e']
-  const ranges = starts.map((start, at) => ({
+const rangesFrom = (starts: readonly string[]): KeyRange[] =>
+  starts.map((start, at) => ({
     start: utf8(start),
     end: at + 1 < starts.length ? utf8(starts[at + 1]!) : null,
   }))
+
+t.test('a hot range is spread although it is split into pieces that are not busy', async t => {
+  const ranges = rangesFrom(['', ...'bcdefghijklmnopqrx'])
+  const cluster = new MiniCluster({ balance: { ...QUICK, busyRequests: 16 }, ranges, oracle: true })
+  cluster.run(500)
+  keepAsking(cluster, 300, round => {
+    for (let key = 0; key < 4; key++) cluster.nodes[0]!.request(put(`x${key}${round % 10}`, 'v'))
+  })
+  const pieces = cluster.nodes[0]!.state.shards.shards.filter(({ range }) => fromUtf8(range.start) >= 'x')
+  t.equal(pieces.length, 4)
+  const leaders = pieces.map(({ group }) => cluster.leaderOf(group))
+  t.equal(new Set(leaders).size, 3)
+})
+
+t.test('replicas come to rest although reads are not counted where a replica serves them', async t => {
+  const starts = ['', 'b', 'c', 'd', 'e']
+  const ranges = rangesFrom(starts)
   const cluster = new MiniCluster({ nodes: 4, replicas: 2, balance: QUICK, ranges, oracle: true })
   cluster.run(500)
   const read = (): void => {

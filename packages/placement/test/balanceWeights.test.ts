@@ -45,6 +45,7 @@ t.test('the leaders of busy shards are spread, and the numbers of leaders stay e
 t.test('no leader is transferred for little or no relief', async t => {
   t.same(plan(three, ledBy([[16, 0], [0], [0]])), [], 'it would only overload another node')
   t.same(plan(three, ledBy([[4, 4], [4], [4]])), [], 'as even as can be')
+  t.same(plan(three, ledBy([[0.5, 0.25], [0], [0]])), [], 'together they are not busy')
   t.same(
     plan(
       three,
@@ -78,7 +79,11 @@ t.test(
       zoned: fc.boolean(),
       replicas: fc.integer({ min: 1, max: 3 }),
       shards: fc.array(
-        fc.record({ first: fc.nat(6), bytes: fc.nat(1_000), weight: fc.constantFrom(0, 0, 1, 2, 4, 8, 32) }),
+        fc.record({
+          first: fc.nat(6),
+          bytes: fc.nat(1_000),
+          weight: fc.constantFrom(0, 0, 0.25, 0.5, 1, 2, 4, 8, 32),
+        }),
         { minLength: 2, maxLength: 16 },
       ),
     })
@@ -115,7 +120,8 @@ t.test('a weight follows a lasting load, and nothing else', async t => {
   t.equal(unitsAfter(times(13, 5), [0.2], times(5, 5)), 4, 'a new leader has counted only a part')
   t.equal(unitsAfter(times(13, 4.1), times(30, 3.9)), 4, 'on a border')
   t.equal(unitsAfter(times(13, 5), times(13, 20)), 16)
-  t.equal(unitsAfter(times(13, 5), times(13, 0.5)), 0)
+  t.equal(unitsAfter(times(13, 5), times(13, 0.6)), 0.5, 'a piece of a hot range')
+  t.equal(unitsAfter(times(13, 5), times(13, 0.2)), 0)
 })
 
 t.test('a weight does not fall because the shard has moved', async t => {

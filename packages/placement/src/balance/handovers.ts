@@ -1,6 +1,7 @@
 import { crowdIn } from '../zones.js'
 import type { BalanceCluster, BalancePolicy, BalanceShard } from './cluster.js'
 import { hasQuorum, isTarget, mayLead, zonesBeside, type Loads, type NodeLoad } from './loads.js'
+import { differInWeight } from './weight.js'
 
 /** A replica or a leadership that could go from one node to another. Evening out chooses among these. */
 export interface Handover {
@@ -62,10 +63,10 @@ function targetsOf(
 }
 
 const differInReplicas = (from: NodeLoad, to: NodeLoad): boolean =>
-  from.replicas - to.replicas >= (from.bytes > to.bytes ? 1 : 2) || from.weight !== to.weight
+  from.replicas - to.replicas >= (from.bytes > to.bytes ? 1 : 2) || differInWeight(from.weight, to.weight)
 
 const differInLeaders = (from: NodeLoad, to: NodeLoad): boolean =>
-  from.node.draining || from.leaders - to.leaders >= 2 || from.ledWeight !== to.ledWeight
+  from.node.draining || from.leaders - to.leaders >= 2 || differInWeight(from.ledWeight, to.ledWeight)
 
 /** Numbers that are compared one after the other; the higher is better. Null: the handover is not worth making. */
 export type Rank = readonly number[] | null

@@ -1,5 +1,6 @@
 import { bestOf, type Handover } from './handovers.js'
 import type { NodeLoad } from './loads.js'
+import { differInWeight } from './weight.js'
 
 /** What is being evened out: the replicas of nodes, or their leaderships. */
 export interface Measure {
@@ -17,6 +18,9 @@ export const reliefOf = ({ shard, from, to }: Handover, { weight }: Measure, net
 /** A node is worth relieving when it carries this many times the weight of another. */
 const OVERLOAD_FACTOR = 1.5
 
+const isOverloaded = (weight: number, other: number): boolean =>
+  weight >= OVERLOAD_FACTOR * other && differInWeight(weight, other)
+
 /**
  * The busy shard that should leave an overloaded node. If that makes the numbers uneven, evening them out hands a
  * lighter shard back, so there has to be one. A slow node may carry little, but has no room for more.
@@ -24,7 +28,7 @@ const OVERLOAD_FACTOR = 1.5
 export function relieve(handovers: readonly Handover[], measure: Measure): Handover | null {
   const { count, weight } = measure
   const isWanted = ({ shard, from, to }: Handover): boolean =>
-    shard.weight > 0 && !to.node.slow && weight(from) >= OVERLOAD_FACTOR * weight(to)
+    shard.weight > 0 && !to.node.slow && isOverloaded(weight(from), weight(to))
   const wanted = handovers.filter(isWanted)
   if (wanted.length === 0) return null
   const lightest = lightestOf(handovers)
