@@ -74,3 +74,16 @@ t.test('instances does not pile up handlers on a promise while a service changes
     t.ok(Math.max(...handlers.values()) < 10)
   })
 })
+
+t.test('updates of a registration do not pile up while one is being written', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const registration = await db.register('api', { address: 'a:0' })
+    const ports = Array.from({ length: 50 }, (_, at) => at + 1)
+    const first = registration.update({ address: 'a:0' })
+    await Promise.resolve()
+    await Promise.all([first, ...ports.map(port => registration.update({ address: `a:${port}` }))])
+    const [entry] = (await db.range({ prefix: 'api/' })).entries
+    t.match(entry!.text(), '"a:50"')
+    t.equal(entry!.version, 3, 'the registration, the first update, and one write for all others')
+  })
+})

@@ -77,6 +77,8 @@ export class Registration {
   #running: Promise<void> | null = null
   /** Resolves when all writes so far have finished or failed. */
   #writing: Promise<void> = Promise.resolve()
+  /** The update that waits for its turn. It writes the newest data, so later updates share it. */
+  #waiting: Promise<void> | null = null
 
   /** @internal */
   constructor(
@@ -103,7 +105,11 @@ export class Registration {
   async update(instance: Instance): Promise<void> {
     instanceFor(instance, this.#check)
     this.#instance = instance
-    await this.#inTurn(() => this.#put(this.#lease!))
+    this.#waiting ??= this.#inTurn(() => {
+      this.#waiting = null
+      return this.#put(this.#lease!)
+    })
+    await this.#waiting
   }
 
   /** Deregisters the instance. */
