@@ -124,6 +124,22 @@ t.test('progress tells how far the oracle was when it was asked, also to watches
   t.strictSame(seen(node, 1), [])
 })
 
+t.test('a progress notification that is due while the oracle is silent comes once it answers', async t => {
+  const cluster = sharded()
+  const node = cluster.nodes.find(each => each !== cluster.leaderOf(0))!
+  const revision = revisionOf(cluster.ask(node, put('a', '1')))
+  watch(node, 1, { range: pointRange(utf8('z')), progressNotify: true })
+  const notified = (): number[] =>
+    told(node, 1).flatMap(({ kind, header }) => (kind === 'progress' ? [header.revision] : []))
+  cluster.isLost = parcel => parcel.kind === 'request' && parcel.request.kind === 'oracle'
+  cluster.run(1_300)
+  t.strictSame(notified(), [])
+  cluster.isLost = () => false
+  cluster.run(400)
+  t.equal(notified().length, 1, 'not a whole interval later')
+  t.ok(notified()[0]! >= revision)
+})
+
 t.test(
   'a shard whose replica here lags behind holds back what comes later, and nothing is left out',
   async t => {

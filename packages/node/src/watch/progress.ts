@@ -102,8 +102,12 @@ function notifyMerged(turn: Turn, shard: ShardHub, merging: Merging, watchers: r
 function tellProgress(turn: Turn, watcher: Watcher): void {
   const shards = shardsOf(turn, watcher.shard)
   if (shards === null || shards.revision < watcher.header) return
+  if (watcher.next > shards.revision + 1) {
+    // It stays due if its hub merely lags behind. One that starts in the future may wait for long.
+    if (watcher.next > turn.state.seen.revision + 1) putOffProgress(turn, watcher)
+    return
+  }
   putOffProgress(turn, watcher)
-  if (watcher.next > shards.revision + 1) return
   watcher.header = shards.revision
   const header = headerAt(turn, watcher.shard.groups[0], shards.revision)
   respond(turn, watcher.stream, { kind: 'progress', header, watchId: watcher.id })
