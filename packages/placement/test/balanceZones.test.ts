@@ -4,6 +4,7 @@ import {
   afterStep,
   crowdIn,
   planBalance,
+  planMerge,
   type BalanceCluster,
   type BalanceNode,
   type BalanceShard,
@@ -172,4 +173,15 @@ t.test('of three zones or more each can be lost, and members carry alike', async
     { numRuns: 100 },
   )
   t.pass('100 clusters')
+})
+
+t.test('a move towards a merge is not taken back for the sake of zones', async t => {
+  const nodes = inZones('cdababc')
+  let cluster: BalanceCluster = { nodes, shards: [shard(1, [2, 3, 4, 6, 7]), shard(2, [1, 2, 3, 4, 5])] }
+  const quiet = new Map(cluster.shards.map(({ group }) => [group, 1]))
+  for (let moves = 0; moves < 2; moves++) {
+    cluster = afterStep(cluster, planMerge(cluster, quiet, 10) as BalanceStep)
+    t.equal(pairsIn(zonesOf(cluster.shards[1]!, nodes)), fewestPairs(nodes, 5))
+  }
+  t.equal(planMerge(cluster, quiet, 10)?.kind, 'merge')
 })

@@ -40,11 +40,12 @@ function stepFor(
   left: BalanceShard,
   right: BalanceShard,
 ): MergeStep | BalanceStep {
-  const [to] = onlyOf(left, right)
-  if (to === undefined) return { kind: 'merge', group: left.group, right: right.group, reason: 'bytesFew' }
+  const coming = onlyOf(left, right)
+  if (coming.length === 0) return { kind: 'merge', group: left.group, right: right.group, reason: 'bytesFew' }
   const zoneOf = (id: NodeId): string | undefined => nodes.find(({ node }) => node === id)?.zone
   const leaving = onlyOf(right, left)
-  // Two replicas in one zone would be moved apart again before the next step.
+  // Two replicas in one zone would be moved apart again before the next step. So moves within a zone come first.
+  const to = coming.find(node => leaving.some(other => zoneOf(other) === zoneOf(node))) ?? coming[0]!
   const from = leaving.find(node => zoneOf(node) === zoneOf(to)) ?? leaving[0]!
   return { kind: 'move', group: right.group, from, to, reason: 'toBeMerged' }
 }
