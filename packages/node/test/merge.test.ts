@@ -296,6 +296,24 @@ t.test(
   },
 )
 
+t.test(
+  'A first merge that has to wait for a member does not keep replicas from being evened out',
+  async t => {
+    for (const isOlder of [true, false]) {
+      const balance = { ...BALANCE, mergeBytes: 5_000, tellLoadsMs: 50, hotForMs: 300 }
+      const levels = [LEVEL, LEVEL, LEVEL, LEVEL, LEVEL, isOlder ? 6 : LEVEL]
+      const cluster = threeShards({ nodes: 6, replicas: 1, levels, balance })
+      if (!isOlder) cluster.nodes[5]!.kill()
+      cluster.run(1_000)
+      const { shards } = metaOf(cluster.nodes[0]!)!.placement
+      t.strictSame(
+        shards.map(({ nodes }) => nodes.join()),
+        ['1', '2', '3'],
+      )
+    }
+  },
+)
+
 t.test('A small shard is not merged while it is busy', async t => {
   const { cluster, node } = started({ balance: { ...BALANCE, mergeBytes: 1e9 } })
   for (const end = cluster.now + 3_000; cluster.now < end;) reply(cluster.ask(node, put('k', '1')))

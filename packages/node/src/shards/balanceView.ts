@@ -2,6 +2,7 @@ import { LIMITS, type GroupId, type Millis, type NodeId, type ShardStep } from '
 import {
   canDrain,
   isBusy,
+  MERGES_FROM_LEVEL,
   planBalance,
   planLeaders,
   wantedNodes,
@@ -72,6 +73,8 @@ export function planOf(
     ? mergeStepOf(state, meta, cluster, now)
     : null
   if (merge === null) return steps
+  // The level may be long in coming: it needs every member, on a release that knows it.
+  if (meta.level < MERGES_FROM_LEVEL) return [...steps, merge]
   const merging = merge.kind === 'merge' ? [merge.group, merge.right] : [merge.group]
   // Evening out would move apart what is brought together.
   return [merge, ...steps.filter(({ kind, group }) => kind === 'transfer' && !merging.includes(group))]

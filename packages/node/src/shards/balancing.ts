@@ -70,6 +70,10 @@ function lookFor(turn: Turn, meta: MetaState, group: GroupId): void {
 /** Moves are decided one after the other; the next one when the log has this one. */
 function begin(turn: Turn, meta: MetaState, step: ShardStep): void {
   const { state } = turn
+  if ((step.kind === 'merge' || step.reason === 'toBeMerged') && meta.level < MERGES_FROM_LEVEL) {
+    state.levels.wanted = Math.max(state.levels.wanted, MERGES_FROM_LEVEL)
+    return
+  }
   if (step.kind === 'split') {
     beginSplit(turn, meta, step)
     return
@@ -100,10 +104,8 @@ function beginSplit(turn: Turn, { auth }: MetaState, { group, at, reason }: Spli
   proposeMeta(turn, { kind: 'splitShard', at, group }, auth.enabled ? auth.fence : null)
 }
 
-function beginMerge(turn: Turn, { auth, level }: MetaState, { group, right, reason }: MergeStep): void {
-  const { levels, metaCommandUntil } = turn.state
-  levels.wanted = Math.max(levels.wanted, MERGES_FROM_LEVEL)
-  if (level < MERGES_FROM_LEVEL || turn.now < metaCommandUntil) return
+function beginMerge(turn: Turn, { auth }: MetaState, { group, right, reason }: MergeStep): void {
+  if (turn.now < turn.state.metaCommandUntil) return
   note(turn, 'info', 'Two shards are to be merged', { group, right, reason })
   proposeMeta(turn, { kind: 'mergeShards', groups: [group, right] }, auth.enabled ? auth.fence : null)
 }
