@@ -6,7 +6,7 @@ import { receiveLoads } from '#src/shards/shardLoads.js'
 import type { Turn } from '#src/state/state.js'
 import { MiniCluster } from './miniCluster.js'
 import { get, put } from './requests.js'
-import { ledBy, puts, threeShards } from './threeShards.js'
+import { ledBy, puts, threeShards, write as writeOf } from './threeShards.js'
 
 const QUICK: BalanceOptions = {
   ...DEFAULT_BALANCE,
@@ -84,6 +84,27 @@ t.test(
     t.equal(cluster.nodes[0]!.state.shards.shards.length, 3)
   },
 )
+
+t.test('a queue is not split between its head and its tail, which both move on', async t => {
+  const cluster = threeShards({ balance: { ...QUICK, busyRequests: 10 } })
+  const node = cluster.nodes[0]!
+  keepAsking(cluster, 120, round => {
+    node.request(put(`x${1_100 + round}`, 'v'))
+    node.request(writeOf({ kind: 'delete', range: pointRange(utf8(`x${1_000 + round}`)), prevKv: false }))
+  })
+  t.equal(node.state.shards.shards.length, 3)
+})
+
+t.test('a time series is split from other busy keys, before or behind it', async t => {
+  for (const other of ['q', 'z']) {
+    const cluster = threeShards({ balance: { ...QUICK, busyRequests: 10 } })
+    const node = cluster.nodes[0]!
+    keepAsking(cluster, 100, round => {
+      for (const key of [`x${1_000 + round}`, `${other}${round % 5}`]) node.request(put(key, 'v'))
+    })
+    t.equal(node.state.shards.shards.length, 4)
+  }
+})
 
 t.test('a shard that is to be split is not handed over in the same plan', async t => {
   const cluster = threeShards()

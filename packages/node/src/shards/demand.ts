@@ -27,6 +27,9 @@ export interface Demand {
 export interface Middle {
   readonly key: Uint8Array
   readonly since: Millis
+  /** Keys that had a quarter and three quarters of the requests in front of them then. */
+  readonly low: Uint8Array
+  readonly high: Uint8Array
 }
 
 export const createDemand = (lastMiddle: Middle | null = null): Demand => ({

@@ -7,6 +7,7 @@ import {
   weightAfter,
   weightMoved,
   type Heats,
+  type KeyPoint,
   type MetaState,
   type Weight,
 } from '@kvorum/placement'
@@ -48,6 +49,8 @@ export const createShardLoads = (): ShardLoads => ({
 
 /** A smaller part of the requests would be no relief: a single key that is asked for more than the rest. */
 const LEAST_SHARE_OF_REQUESTS = 0.25
+/** Of the requests: with fewer where half of them used to be, they have moved on to other keys. */
+const LEAST_SHARE_STAYING = 1 / 16
 /** Of the requests of a busy shard: two quiet ones together are far from being split for their load. */
 const QUIET_SHARE = 0.125
 /** Reports that are older than so many times their distance say nothing any more. */
@@ -133,7 +136,10 @@ function loadOf(
     start: shard.range.start,
     leastShare: LEAST_SHARE_OF_REQUESTS,
   })
-  const lasting = requestsMiddle === null ? null : (keptMiddle(demand) ?? { key: requestsMiddle, since: now })
+  const lasting =
+    requestsMiddle === null
+      ? null
+      : (keptMiddle(demand) ?? newMiddle(requestsMiddle, points, keys.length, now))
   group.demand = createDemand(lasting)
   return [
     {
@@ -147,12 +153,22 @@ function loadOf(
   ]
 }
 
+function newMiddle(key: Uint8Array, points: readonly KeyPoint[], total: number, since: Millis): Middle {
+  const low = points.findLast(({ before }) => before < total / 4)!.key
+  const high = points.findLast(({ before }) => before <= (total * 3) / 4)!.key
+  return { key, since, low, high }
+}
+
 /**
  * The last middle, if it still divides the requests. Those for ever higher keys, as in a queue or a time series, soon leave it
- * behind: one half would get them all, and be split in its turn.
+ * behind: one half would get them all, and be split in its turn. So does the head of a long queue, though later: the middle
+ * lies between head and tail, but neither stays where it was.
  */
 function keptMiddle({ keys, lastMiddle }: Demand): Middle | null {
   if (lastMiddle === null) return null
-  const before = keys.filter(key => compareBytes(key, lastMiddle.key) < 0).length
-  return Math.min(before, keys.length - before) >= keys.length * LEAST_SHARE_OF_REQUESTS ? lastMiddle : null
+  const { key: middle, low, high } = lastMiddle
+  const before = keys.filter(key => compareBytes(key, middle) < 0).length
+  if (Math.min(before, keys.length - before) < keys.length * LEAST_SHARE_OF_REQUESTS) return null
+  const staying = keys.filter(key => compareBytes(key, compareBytes(key, middle) < 0 ? low : high) <= 0)
+  return staying.length >= keys.length * LEAST_SHARE_STAYING ? lastMiddle : null
 }
