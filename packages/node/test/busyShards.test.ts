@@ -106,6 +106,33 @@ t.test('a time series is split from other busy keys, before or behind it', async
   }
 })
 
+t.test('an even load that comes and goes moves nothing, although leaders report in turn', async t => {
+  const starts = ['', ...'bcdefgh'.split('')]
+  const balance = { ...QUICK, everyMs: 10 }
+  const cluster = new MiniCluster({
+    nodes: 4,
+    replicas: 2,
+    balance,
+    ranges: rangesFrom(starts),
+    oracle: true,
+  })
+  cluster.run(600)
+  cluster.nodes.forEach(({ state, notes }, at) => {
+    state.loads.due = cluster.now + at * 12
+    notes.length = 0
+  })
+  const weights = (): Set<number> =>
+    new Set([...cluster.nodes[0]!.state.loads.told.values()].map(({ weight }) => weight.units))
+  keepAsking(cluster, 80, () => starts.forEach(start => cluster.nodes[0]!.request(put(`${start}0`, 'v'))))
+  t.same(weights(), new Set([2]))
+  cluster.run(450)
+  t.same(weights(), new Set([0]))
+  t.same(
+    cluster.nodes.flatMap(({ notes }) => notes).filter(note => /^(Moving|Transferring)/.test(note)),
+    [],
+  )
+})
+
 t.test('a shard that is to be split is not handed over in the same plan', async t => {
   const cluster = threeShards()
   const node = cluster.nodes[0]!

@@ -55,6 +55,8 @@ const LEAST_SHARE_STAYING = 1 / 16
 const QUIET_SHARE = 0.125
 /** Reports that are older than so many times their distance say nothing any more. */
 const STALE_AFTER = 3
+/** A change of load shows in every leader's reports within so many of them: the first one has only a part of it. */
+const REPORTS_APART = 2
 
 export function driveShardLoads(turn: Turn, meta: MetaState): void {
   const { state, now } = turn
@@ -83,7 +85,8 @@ export function receiveLoads({ state, now }: Turn, leader: NodeId, loads: readon
   const { told } = state.loads
   // Until the next look: shards that are on no map are forgotten.
   if (told.size > LIMITS.shardsMax) return
-  const { busyRequests = 0, hotForMs = Infinity } = state.options.balance ?? {}
+  const { busyRequests = 0, hotForMs = Infinity, tellLoadsMs = 0 } = state.options.balance ?? {}
+  let isReweighed = false
   for (const load of loads) {
     const { group, epoch, requests } = load
     const known = told.get(group)
@@ -91,9 +94,23 @@ export function receiveLoads({ state, now }: Turn, leader: NodeId, loads: readon
     const quietSince =
       before !== undefined && requests <= busyRequests * QUIET_SHARE ? before.quietSince : now
     const weight = weightAfter(before?.weight ?? NO_WEIGHT, requests / busyRequests, now, hotForMs)
+    isReweighed ||= before !== undefined && weight.units !== before.weight.units
     told.set(group, { ...load, at: now, quietSince, weight, places: before?.places ?? null })
     // Otherwise the balancer would know the leader only of shards that its own node has sent a request to.
     if (leader !== state.options.self && isReadElsewhere(state, group)) noteRemote(state, group, leader, true)
+  }
+  if (isReweighed) reweigh(told, busyRequests, now, hotForMs - REPORTS_APART * tellLoadsMs)
+}
+
+/**
+ * Leaders report at different moments. If weights changed one leader at a time, an even load that begins or ends would look
+ * uneven in between, and replicas would be moved for it. So those that are about to change do so with the first.
+ */
+function reweigh(told: ShardLoads['told'], busyRequests: number, now: Millis, steadyMs: Millis): void {
+  for (const load of told.values()) {
+    if (load.weight.offSince === null) continue
+    const weight = weightAfter(load.weight, load.requests / busyRequests, now, steadyMs)
+    told.set(load.group, { ...load, weight })
   }
 }
 
