@@ -33,7 +33,7 @@ const rangesFrom = (starts: readonly string[]): KeyRange[] =>
   }))
 
 t.test('a hot range is spread although it is split into pieces that are not busy', async t => {
-  const ranges = rangesFrom(['', ...'bcdefghijklmnopqrx'])
+  const ranges = rangesFrom(['', ...'bcdefghijklmnopqrx'.split('')])
   const cluster = new MiniCluster({ balance: { ...QUICK, busyRequests: 16 }, ranges, oracle: true })
   cluster.run(500)
   keepAsking(cluster, 300, round => {
