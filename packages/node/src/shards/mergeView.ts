@@ -17,7 +17,9 @@ export function mergeStepOf(
   const quiet = new Map<GroupId, number>()
   for (const { group, epoch } of meta.shards.shards) {
     const load = state.loads.told.get(group)
-    if (load?.epoch === epoch && now - load.quietSince >= balance.hotForMs) quiet.set(group, load.bytes)
+    // One that has moved to its readers reports no requests, but keeps its weight.
+    if (load?.epoch !== epoch || load.weight.units > 0) continue
+    if (now - load.quietSince >= balance.hotForMs) quiet.set(group, load.bytes)
   }
   return planMerge(cluster, quiet, mergeBytesOf(meta, balance))
 }
