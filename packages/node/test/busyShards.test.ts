@@ -148,3 +148,35 @@ t.test('a shard that is to be split is not handed over in the same plan', async 
     ['split'],
   )
 })
+
+t.test(
+  'leaders of placed shards are evened out although no shard is split or merged automatically',
+  async t => {
+    const ranges = rangesFrom(['', ...'bcdefghijk'.split('')])
+    const balance = { ...QUICK, splitBytes: 0 }
+    const cluster = new MiniCluster({ nodes: 5, replicas: 3, balance, ranges, oracle: true })
+    cluster.run(800)
+    const leaders = ranges.map((_, at) => cluster.leaderOf(at + 1))
+    const counts = cluster.nodes.map(node => leaders.filter(leader => leader === node).length)
+    t.same(
+      counts.toSorted((a, b) => a - b),
+      [2, 2, 2, 2, 3],
+    )
+  },
+)
+
+t.test('a shard that only seems quiet because it has moved to its readers is not merged', async t => {
+  const cluster = threeShards({ balance: { ...QUICK, mergeBytes: 1e6, hotForMs: 60_000 } })
+  cluster.run(150)
+  const { state } = cluster.nodes[0]!
+  const meta = state.groups.get(groupId(0))!.machine.meta!
+  const mergesLater = (): boolean =>
+    planOf(state, meta, cluster.now + 60_000, QUICK).some(({ kind }) => kind === 'merge')
+  t.ok(mergesLater())
+  const middle = state.loads.told.get(groupId(2))!
+  state.loads.told.set(middle.group, {
+    ...middle,
+    weight: { units: 1, offSince: null, movedAt: cluster.now },
+  })
+  t.notOk(mergesLater())
+})

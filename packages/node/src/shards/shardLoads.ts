@@ -17,11 +17,11 @@ import { sendTo, type Group, type Turn } from '../state/state.js'
 import type { BalanceOptions } from '../state/types.js'
 import { createDemand, type Demand, type Middle } from './demand.js'
 import { bytesOf, driveMeasuring, type Measuring } from './measuring.js'
-import { splitBytesOf } from './splitView.js'
+import { hasMoreVotersThanReplicas, splitBytesOf } from './splitView.js'
 
 /**
- * What the shards of the cluster carry, as their leaders tell all members every now and then, where shards are split by
- * themselves: so whoever leads the meta group, and whoever is asked for a plan, knows it.
+ * What the shards of the cluster carry, as their leaders tell all members every now and then: so whoever leads the meta
+ * group, and whoever is asked for a plan, knows it.
  */
 export interface ShardLoads {
   /** By shard, what was told last. */
@@ -63,7 +63,7 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
   const { balance } = state.options
   const bytesMax = splitBytesOf(meta, balance) || Infinity
   const { loads } = state
-  if (balance === undefined || (bytesMax === Infinity && balance.mergeBytes === 0)) {
+  if (balance === undefined || !needsReports(meta, balance)) {
     if (loads.told.size > 0) loads.told.clear()
     return
   }
@@ -80,6 +80,11 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
   const shards = [...loads.told.values()]
   loads.heats = heatsAfter(loads.heats, shards, now, balance.busyRequests)
 }
+
+/** Splits and merges need them. So does the balancer, or it would not know who leads the shards that its own node has no replica of. */
+const needsReports = (meta: MetaState, balance: BalanceOptions): boolean =>
+  balance.tellLoadsMs !== Infinity &&
+  (splitBytesOf(meta, balance) > 0 || balance.mergeBytes > 0 || hasMoreVotersThanReplicas(meta))
 
 export function receiveLoads({ state, now }: Turn, leader: NodeId, loads: readonly ShardLoad[]): void {
   const { told } = state.loads

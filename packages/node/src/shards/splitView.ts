@@ -10,10 +10,11 @@ const DEFAULT_SPLIT_BYTES = 256 * 1024 * 1024
 export function splitBytesOf(meta: MetaState, balance: BalanceOptions | undefined): number {
   if (balance === undefined) return 0
   if (balance.splitBytes !== null) return balance.splitBytes
-  const { replicas } = meta.placement
-  const voters = meta.nodes.filter(({ learner }) => !learner).length
-  return replicas > 0 && voters > replicas ? DEFAULT_SPLIT_BYTES : 0
+  return hasMoreVotersThanReplicas(meta) ? DEFAULT_SPLIT_BYTES : 0
 }
+
+export const hasMoreVotersThanReplicas = ({ placement: { replicas }, nodes }: MetaState): boolean =>
+  replicas > 0 && nodes.filter(({ learner }) => !learner).length > replicas
 
 /** What should be split now, by what the leaders of shards have told this node. */
 export function splitsOf(

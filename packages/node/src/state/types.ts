@@ -257,7 +257,7 @@ export interface BalanceOptions {
   readonly splitBytes: number | null
   /** Neighbours with fewer bytes together are merged, when both have been quiet for `hotForMs`; 0: none are. */
   readonly mergeBytes: number
-  /** Where shards are split: how often the leader of a shard tells the others what it carries. */
+  /** How often the leader of a shard reports its load to the others, if they need it; Infinity: never. */
   readonly tellLoadsMs: Millis
   /** Requests between two such reports below which no shard is split or moved for having many of them... */
   readonly busyRequests: number

@@ -57,7 +57,9 @@ const BALANCE: BalanceOptions = {
 /** Null: nobody moves or splits anything by itself. */
 function balanceOf({ balanced, splitBytes, busyRequests }: ClusterOptions): BalanceOptions | null {
   if (!balanced && splitBytes === 0) return null
-  return { ...BALANCE, splitBytes, busyRequests: busyRequests === 0 ? Infinity : busyRequests }
+  // The balancer also has to work without reports, which older releases send only if they split shards.
+  const tellLoadsMs = splitBytes === 0 ? Infinity : BALANCE.tellLoadsMs
+  return { ...BALANCE, splitBytes, tellLoadsMs, busyRequests: busyRequests === 0 ? Infinity : busyRequests }
 }
 
 /** What the node notes of it; only for the coverage. */
