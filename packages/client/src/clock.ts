@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { follow, unfollow, type Follower } from './linkedSignal.js'
 
 /** The client's source of time and randomness. Tests can replace it to control both. */
 export interface Clock {
@@ -47,15 +48,18 @@ export function newId(clock: Clock): string {
 export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) return reject(signal.reason as Error)
-    const aborted = (): void => {
-      cancel()
-      reject(signal!.reason as Error)
+    const follower: Follower = {
+      abort: (reason: Error) => {
+        unfollow(signal!, follower)
+        cancel()
+        reject(reason)
+      },
     }
     const cancel = clock.timer(ms, () => {
-      signal?.removeEventListener('abort', aborted)
+      if (signal) unfollow(signal, follower)
       resolve()
     })
-    signal?.addEventListener('abort', aborted, { once: true })
+    if (signal) follow(signal, follower)
     return undefined
   })
 }

@@ -5,8 +5,11 @@ export interface LinkedSignal {
   readonly unlink: () => void
 }
 
-/** All signals linked to one source share a listener, because Node.js warns about more than ten. */
-const followersOf = new WeakMap<AbortSignal, Set<AbortController>>()
+/** Is told the reason when its source is aborted. */
+export type Follower = Pick<AbortController, 'abort'>
+
+/** All followers of one source share a listener: Node.js warns about more than ten, and adds each one more slowly. */
+const followersOf = new WeakMap<AbortSignal, Set<Follower>>()
 
 /**
  * Replaces `AbortSignal.any`. In Node.js 20 a source keeps an entry for every signal that was ever derived from it, so
@@ -22,15 +25,15 @@ export function linkSignals(...given: readonly (AbortSignal | undefined)[]): Lin
   return { signal: controller.signal, unlink: () => sources.forEach(source => unfollow(source, controller)) }
 }
 
-function follow(source: AbortSignal, controller: AbortController): void {
+export function follow(source: AbortSignal, follower: Follower): void {
   const followers = followersOf.get(source) ?? new Set()
   if (followers.size === 0) source.addEventListener('abort', abortFollowers, { once: true })
-  followersOf.set(source, followers.add(controller))
+  followersOf.set(source, followers.add(follower))
 }
 
-function unfollow(source: AbortSignal, controller: AbortController): void {
+export function unfollow(source: AbortSignal, follower: Follower): void {
   const followers = followersOf.get(source)
-  followers?.delete(controller)
+  followers?.delete(follower)
   if (followers?.size === 0) source.removeEventListener('abort', abortFollowers)
 }
 
