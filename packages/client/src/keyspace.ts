@@ -152,6 +152,15 @@ export class Keyspace {
     return new Watcher(this.#channel, keys, options)
   }
 
+  /**
+   * For callers that have read the keys at `from - 1`, and read them again after ERR_KV_COMPACTED. Unlike `watch`, it may
+   * report that when the history is compacted exactly at `from`.
+   * @internal
+   */
+  watchAfterRead(keys: Keys, options: WatchOptions & { readonly from: number }): Watcher {
+    return new Watcher(this.#channel, keys, options, true)
+  }
+
   // --- leases
 
   /** Grants a lease of at least `ttl` seconds and keeps it alive in the background. */

@@ -74,12 +74,16 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   #handedOut: number | null = null
   #failures = 0
   #hasStarted = false
+  readonly #followsRead: boolean
+  /** How many revisions before `#next` the server is asked to start. */
+  #overlap = 0
   #tellStarted!: (revision: number) => void
   #tellRefused!: (error: unknown) => void
 
   /** @internal */
-  constructor(channel: Channel, keys: Keys, options: WatchOptions) {
+  constructor(channel: Channel, keys: Keys, options: WatchOptions, followsRead = false) {
     checkNames('watch', options)
+    this.#followsRead = followsRead
     this.#channel = channel
     this.#next = options.from === undefined ? 0 : wholeNumber('from', options.from, 0)
     this.#queue = new BoundedQueue(wholeNumber('queueMax', options.queueMax ?? QUEUE_DEFAULT, 1))
@@ -175,10 +179,14 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       this.#stream = stream
       try {
         if (stop.aborted) return
-        stream.write({ create_request: { ...this.#create, start_revision: this.#next } })
+        stream.write({ create_request: { ...this.#create, start_revision: this.#next - this.#overlap } })
         for await (const response of stream as AsyncIterable<pb.WatchResponse>) {
           // A server that was started again knows no token of before.
           if (response.canceled && renewed(response.cancel_reason)) throw tokenRefused(response.cancel_reason)
+          if (this.#mayMissDelete(response)) {
+            this.#overlap = 1
+            return
+          }
           await this.#receive(response)
         }
       } catch (error) {
@@ -193,6 +201,16 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     }
     this.#failures++
     await sleep(settings.clock, backoffMs(settings.retry, this.#failures, settings.clock.random()), stop)
+  }
+
+  /**
+   * etcd 3.4 lets a watch start at the compacted revision, but has forgotten the deletes of that revision. A watch that
+   * starts one earlier is refused instead. etcd serves watches of the past up to 100 ms late, so only those that are
+   * behind anyway do this.
+   */
+  #mayMissDelete(response: pb.WatchResponse): boolean {
+    if (!this.#followsRead || this.#overlap > 0 || !response.created || response.canceled) return false
+    return this.#next > 1 && revisionOf(response) >= this.#next
   }
 
   /** A running watch can reconnect to a learner while a member is being replaced. It waits for a voter then. */

@@ -18,7 +18,7 @@ export async function nextChange(
     ...(only === undefined ? {} : { only }),
     ...(signal === undefined ? {} : { signal }),
   }
-  const changes = db.watch(keys, options).batches()
+  const changes = db.watchAfterRead(keys, options).batches()
   try {
     return (await changes.next()).done !== true
   } catch (error) {

@@ -28,7 +28,8 @@ export async function* viewOf(
       for await (const entry of db.entries(keys, { ...options, revision }))
         known.set(toKeyString(entry.key), entry)
       yield sorted(known)
-      for await (const { events } of db.watch(keys, { ...options, from: revision + 1 }).batches()) {
+      const changes = db.watchAfterRead(keys, { ...options, from: revision + 1 })
+      for await (const { events } of changes.batches()) {
         for (const { kind, entry } of events)
           if (kind === 'put') known.set(toKeyString(entry.key), entry)
           else known.delete(toKeyString(entry.key))
