@@ -117,3 +117,11 @@ t.test('a missing file for the discovery service', async t => {
     err: /--discovery-cacert: .*none\.pem cannot be read \(ENOENT\)/,
   })
 })
+
+t.test('the variables of the command are not reported as unknown', async t => {
+  const own = { KVORUM_ENDPOINTS: '127.0.0.1:1', KVORUM_USER: 'ann', KVORUM_COMPLETION_TIMEOUT: '1s' }
+  const { io, out, err } = record({ env: { ...own, KVORUM_NAME: 'one', KVORUM_NMAE: 'two' } })
+  t.equal(await run(io, ['check-config', `--data-dir=${folder}/new`]), 0)
+  t.same(err().match(/KVORUM_\w+(?= is unknown)/g), ['KVORUM_NMAE'])
+  t.match(out(), /^name: +one$/m)
+})

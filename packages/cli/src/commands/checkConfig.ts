@@ -2,8 +2,10 @@ import { readFileSync } from 'node:fs'
 import { asNodeTells } from '../byteText.js'
 import type { Command } from '../command.js'
 import { DONE } from '../exitStatus.js'
-import type { Io } from '../io.js'
+import { GLOBALS } from '../globals.js'
+import type { Environment, Io } from '../io.js'
 import { loadServer } from '../loadServer.js'
+import { variableNames } from '../variables.js'
 
 /** As the server itself ends for what it does not take. */
 const REFUSED = 2
@@ -30,7 +32,7 @@ export const checkConfig: Command = {
 
 async function check(io: Io, argv: readonly string[]): Promise<number> {
   const { loadConfig, previewServer } = await loadServer()
-  const loaded = loadConfig({ argv, environment: io.env, readFile: path => readFileSync(path) })
+  const loaded = loadConfig({ argv, environment: forServer(io.env), readFile: path => readFileSync(path) })
   if (loaded.kind === 'print') {
     io.write(loaded.text)
     return DONE
@@ -42,6 +44,13 @@ async function check(io: Io, argv: readonly string[]): Promise<number> {
   for (const [name, value] of facts) io.write(`${`${name}:`.padEnd(WIDTH)} ${value}\n`)
   for (const warning of new Set([...loaded.warnings, ...warnings])) io.say(`Warning: ${warning}`)
   return DONE
+}
+
+/** Without the variables of the command itself, which a server would report as unknown. */
+function forServer(env: Environment): Environment {
+  const flags = [...Object.keys(GLOBALS), 'cluster', 'completion-timeout', 'watch-key', 'watch-range-end']
+  const own = new Set(flags.flatMap(variableNames))
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !own.has(name)))
 }
 
 function refuse(io: Io, reason: string): number {
