@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { KvorumError } from '@kvorum/client'
 import { pb } from '@kvorum/protocol'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import type { Connection } from '#src/connection.js'
 import type { Io } from '#src/io.js'
 import { run } from '#src/run.js'
@@ -75,7 +75,11 @@ t.test('a user who is added while the destination catches up stops the switch-ov
 
 const never = (): Promise<never> => new Promise(() => {})
 
-t.test('both catch-ups share one --catch-up-timeout', async t => {
+/**
+ * Returns the time on the test's clock at which a switch-over with a --catch-up-timeout of 10 s gives up. The second
+ * listing of users ends after 8 s, with `failure` if there is one. Then the source has a write that never arrives.
+ */
+async function givesUpAt(t: Test, failure: Error | null): Promise<number> {
   const { io, err } = record({
     answers: { 'kvorum.v1.Shard/List': new KvorumError('ERR_KV_UNIMPLEMENTED', 'unknown service') },
   })
@@ -88,8 +92,10 @@ t.test('both catch-ups share one --catch-up-timeout', async t => {
       const is = (method: string): boolean => called.endsWith(`/${method}`)
       if (is('LeaseGrant')) leases.add(request.ID)
       if (is('LeaseLeases')) return { leases: isSource ? [] : [...leases].map(ID => ({ ID })) }
-      // The second catch-up begins after 8 s, with a write that never arrives.
-      if (is('UserList') && isSource && ++lists === 2) clock = 8_000
+      if (is('UserList') && isSource && ++lists === 2) {
+        clock = 8_000
+        if (failure !== null) throw failure
+      }
       const answer = await connection.call(called, request)
       if (!is('Range')) return answer
       const isAhead = isSource && lists >= 2
@@ -99,9 +105,23 @@ t.test('both catch-ups share one --catch-up-timeout', async t => {
     return { ...connection, call, watch } as Connection
   }
   const now = (): number => (clock += lists >= 2 ? 250 : 0)
+  const pause = (): Promise<void> => (failure !== null && lists === 2 ? nextTurn() : never())
   const { signal } = new AbortController()
-  const own: Io = { ...io, connect, now, interruption: () => signal, pause: never }
+  const own: Io = { ...io, connect, now, interruption: () => signal, pause }
   t.equal(await run(own, ['switch-over', 'there:1', '--endpoints=source:1', '--catch-up-timeout=10s']), 1)
   t.match(err(), /did not catch up within --catch-up-timeout/)
+  return clock
+}
+
+t.test('both catch-ups share one --catch-up-timeout', async t => {
+  const clock = await givesUpAt(t, null)
+  t.ok(clock > 10_000 && clock < 15_000, `it gave up at ${clock} ms on the test's clock`)
+})
+
+t.test('a retry after a lost connection gets only the rest of --catch-up-timeout', async t => {
+  const clock = await givesUpAt(
+    t,
+    new KvorumError('ERR_KV_UNAVAILABLE', 'connection lost', { retryable: true }),
+  )
   t.ok(clock > 10_000 && clock < 15_000, `it gave up at ${clock} ms on the test's clock`)
 })

@@ -22,13 +22,19 @@ export interface SwitchLimits {
 /** Stops writes to the source for good, with all of them in the destination. If that fails, the source stays in service. */
 export async function switchOver(move: Move, sides: Pair<Side>, limits: SwitchLimits): Promise<void> {
   const { io } = move
+  // A retry gets what is left. The comparison before it does not count, as in the first attempt.
+  let catchUpMs = limits.catchUpMs
   const run = async (pair: Pair, copier: Copier): Promise<void> => {
     await checkReady(pair)
-    const deadline = io.now() + limits.catchUpMs
-    await catchUp(move, pair, copier, deadline)
-    // That may have taken minutes, in which users and alarms can change.
-    await checkReady(pair)
-    await catchUp(move, pair, copier, deadline)
+    const deadline = io.now() + catchUpMs
+    try {
+      await catchUp(move, pair, copier, deadline)
+      // That may have taken minutes, in which users and alarms can change.
+      await checkReady(pair)
+      await catchUp(move, pair, copier, deadline)
+    } finally {
+      catchUpMs = deadline - io.now()
+    }
     move.stop.throwIfAborted()
     const fencedAt = io.now()
     await copyTheRest(move, pair, copier, limits.pauseMs).catch((error: unknown) =>
