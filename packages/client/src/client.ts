@@ -280,7 +280,7 @@ export async function connect(options: AnyConnectOptions): Promise<KvorumClient>
   checkNames('connect', options)
   options.signal?.throwIfAborted()
   const client = new KvorumClient(options)
-  if (options.signal !== undefined) client.closeOnAbort(options.signal)
+  if (options.signal) client.closeOnAbort(options.signal)
   try {
     await client.ready()
     options.signal?.throwIfAborted()

@@ -16,7 +16,7 @@ const followersOf = new WeakMap<AbortSignal, Set<Follower>>()
  * a long-lived one, such as a program's shutdown signal, would grow with each call.
  */
 export function linkSignals(...given: readonly (AbortSignal | undefined)[]): LinkedSignal {
-  const sources = given.filter(source => source !== undefined)
+  const sources = given.filter(source => source !== undefined && source !== null)
   if (sources.length === 1) return { signal: sources[0]!, unlink: () => undefined }
   const controller = new AbortController()
   const aborted = sources.find(source => source.aborted)

@@ -139,8 +139,8 @@ export function checkNames(kind: keyof typeof NAMES, given: object): void {
     throw invalid(`${TITLES[kind] ?? `the options of ${kind}`} must be an object, not ${shown(given)}`)
   const isOfCall = Object.hasOwn(names, 'timeoutMs')
   for (const [name, value] of Object.entries(given)) {
-    // A watch has no trouble with null.
-    if (name === 'signal' && (value !== null || kind !== 'watch')) checkSignal(value)
+    // For calls and watches, null means no signal.
+    if (name === 'signal' && (value !== null || !(isOfCall || kind === 'watch'))) checkSignal(value)
     if (Object.hasOwn(names, name) || value === undefined || (isOfCall && SHARED.has(name))) continue
     const known = Object.keys(names).join(', ')
     throw invalid(

@@ -63,7 +63,7 @@ export class PendingCalls {
       }
       const call = new Running(fail)
       const onSignal =
-        signal === undefined
+        signal === undefined || signal === null
           ? null
           : (): void => call.abort(call.mayHaveEffect ? inDoubt(signal.reason) : signal.reason)
       const release = (): void => {

@@ -64,7 +64,6 @@ t.test('what would mean something else is refused before anything is sent', asyn
     [put('v', { retry: { attempts: 1 } }), /the options of retry cannot have "attempts"/],
     [put('v', { timeoutMs: NaN }), /timeoutMs must be a number/],
     [put('v', { signal: new AbortController() }), /signal must be an AbortSignal.*not an object/],
-    [put('v', { signal: null }), /signal must be an AbortSignal.*not null/],
     [() => js.lock('l', { signal: 5 }), /signal must be an AbortSignal/],
     [() => db.queue('q').take({ timeoutMs: 5 } as object), /a wait cannot have "timeoutMs".*signal/],
     [() => db.barrier('b').passed({ timeoutMs: 5 } as object), /a wait cannot have "timeoutMs".*signal/],

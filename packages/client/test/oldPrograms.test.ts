@@ -1,0 +1,24 @@
+import t, { type Test } from 'tap'
+import { connect, type KvorumClient } from '@kvorum/client'
+import { FakeServer } from './fakeServer.js'
+
+/** Arguments that the first release of the client accepted. */
+
+async function start(t: Test, options: object = {}): Promise<KvorumClient> {
+  const server = await FakeServer.start(t)
+  const header = { revision: 7 }
+  server.unary('kvorum.v1.Sessions/Open', () => ({ session: 2n ** 63n + 9n, lease: 5n, ttl: 60 }))
+  server.unary('etcdserverpb.KV/Put', () => ({ header }))
+  server.duplex('etcdserverpb.Watch/Watch', stream => stream.write({ header, created: true }))
+  const db = await connect({ endpoints: server.endpoint, ...options })
+  t.teardown(() => db.close())
+  return db
+}
+
+t.test('a signal that is null means no signal, as it does for fetch', async t => {
+  const options: object = { signal: null }
+  const db = await start(t, options)
+  t.equal((await db.put('k', 'v', options)).revision, 7)
+  t.equal(await db.get('k', options), null)
+  t.equal(await db.watch('k', options).started, 7)
+})
