@@ -132,6 +132,9 @@ const NAMES = {
 /** One record of options serves calls of several kinds; to those that have no use for these they say nothing. */
 const SHARED: ReadonlySet<string> = new Set(['serializable', 'maxAgeMs', 'prevKv'])
 
+/** Programs may pass the options of their calls to these streams too. Only the signal has an effect. */
+const STREAMS: ReadonlySet<string> = new Set(['watch', 'snapshot'])
+
 /** Throws where `given` is no record, has a name that there is not, or a signal that is none. */
 export function checkNames(kind: keyof typeof NAMES, given: object): void {
   const names: Readonly<Record<string, true>> = NAMES[kind]
@@ -142,6 +145,7 @@ export function checkNames(kind: keyof typeof NAMES, given: object): void {
     // For calls and watches, null means no signal.
     if (name === 'signal' && (value !== null || !(isOfCall || kind === 'watch'))) checkSignal(value)
     if (Object.hasOwn(names, name) || value === undefined || (isOfCall && SHARED.has(name))) continue
+    if (STREAMS.has(kind) && (Object.hasOwn(call, name) || SHARED.has(name))) continue
     const known = Object.keys(names).join(', ')
     throw invalid(
       `${TITLES[kind] ?? `the options of ${kind}`} cannot have "${name}"; valid names are ${known}`,
