@@ -34,7 +34,7 @@ export function cursorOf(revision: number, { key, mod }: KeyValue, prefix: Uint8
 /** Throws MalformedError. */
 export async function placeOf(calls: Calls, cursor: string, list: List): Promise<Result<Place>> {
   const [, at, text = '', mod, hash] = CURSOR.exec(cursor) ?? []
-  if (at === undefined) throw notValid()
+  if (!Number.isSafeInteger(Number(at)) || !Number.isSafeInteger(Number(mod ?? 0))) throw notValid()
   const [revision, bytes, { prefix }] = [Number(at), Buffer.from(text, 'base64url'), list]
   if (mod === undefined) {
     if (bytes.length === 0 || !bytes.subarray(0, prefix.length).equals(prefix)) throw notValid()
