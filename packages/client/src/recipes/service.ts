@@ -154,7 +154,7 @@ export class Registration {
     await again(this.#db, () => this.#putChecked(instance, lease), closing)
   }
 
-  /** What the cluster has found out stays with it, also where that changes at the same time. */
+  /** Keeps the health that the cluster has recorded for the instance, even if it changes during the write. */
   async #putChecked(instance: ServiceInstance, lease: Lease): Promise<void> {
     for (let isDone = false; !isDone;) {
       const found = await this.#db.get(this.#key)
@@ -220,7 +220,7 @@ export async function register(
   return new Registration(db, concatBytes(utf8(SERVICES), folder, id), instance, about).begin()
 }
 
-/** As it is stored. Throws where it makes no sense. */
+/** The instance in its stored form. Throws if it is invalid. */
 function instanceFor(
   { address, metadata, weight, zone, tags }: Instance,
   check: ServiceCheck | undefined,

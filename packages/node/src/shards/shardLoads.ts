@@ -19,12 +19,9 @@ import { createDemand, type Demand, type Middle } from './demand.js'
 import { bytesOf, driveMeasuring, type Measuring } from './measuring.js'
 import { hasMoreVotersThanReplicas, splitBytesOf } from './splitView.js'
 
-/**
- * What the shards of the cluster carry, as their leaders tell all members every now and then: so whoever leads the meta
- * group, and whoever is asked for a plan, knows it.
- */
+/** The load of each shard. Leaders report it to all members, so any of them can lead the meta group or show a plan. */
 export interface ShardLoads {
-  /** By shard, what was told last. */
+  /** The latest report for each shard. */
   readonly told: Map<GroupId, ToldLoad>
   heats: Heats
   due: Millis
@@ -47,15 +44,15 @@ export const createShardLoads = (): ShardLoads => ({
   measuring: { busy: false, corrections: 0, measured: new Map() },
 })
 
-/** A smaller part of the requests would be no relief: a single key that is asked for more than the rest. */
+/** Splitting off a smaller share would bring no relief, as when one key gets most of the requests. */
 const LEAST_SHARE_OF_REQUESTS = 0.25
-/** Of the requests: with fewer where half of them used to be, they have moved on to other keys. */
+/** If a smaller share of the requests is left where half of them used to be, they have moved on to other keys. */
 const LEAST_SHARE_STAYING = 1 / 16
-/** Of the requests of a busy shard: two quiet ones together are far from being split for their load. */
+/** A quiet shard has at most this share of a busy one's requests, so two of them together are far from a split. */
 const QUIET_SHARE = 0.125
-/** Reports that are older than so many times their distance say nothing any more. */
+/** A report is discarded after this many reporting intervals. */
 const STALE_AFTER = 3
-/** A change of load shows in every leader's reports within so many of them: the first one has only a part of it. */
+/** Every leader reports a change of load within this many intervals. Its first report covers only a part of it. */
 const REPORTS_APART = 2
 
 export function driveShardLoads(turn: Turn, meta: MetaState): void {
@@ -151,7 +148,7 @@ function loadOf(
   if (shard === null || !leads(group)) return []
   const { bytes, middle } = bytesOf(state.loads.measuring, shard, bytesMax)
   const { requests, keys } = demand
-  // Of the others nobody asks, and sorting the keys of all shards would take long.
+  // Only busy shards need a middle, and sorting the keys of all shards would take long.
   const points = requests < busyRequests ? [] : pointsOf(keys)
   const requestsMiddle = middleOf(points, {
     total: keys.length,
