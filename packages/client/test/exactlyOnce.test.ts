@@ -243,3 +243,18 @@ t.test('a write that insists on a session is not sent if its time runs out befor
   await t.rejects(db.put('k', 'v', { timeoutMs: 0 }), unsent)
   t.strictSame(tags, [])
 })
+
+t.test('a client that began with etcd opens a session once kvorum has taken its place', async t => {
+  const clock = skipping()
+  const { db, fake, tags } = await rigged(t, [], { clock, exactlyOnce: true })
+  fake.unary(OPEN, () => ({ code: status.UNIMPLEMENTED, details: 'unknown service kvorum.v1.Sessions' }))
+  for (const pause of [0, 30_000, 30_000]) {
+    clock.skipped += pause
+    await db.put('k', 'v')
+  }
+  t.equal(fake.count(OPEN), 2, 'etcd is asked once a minute')
+  fake.unary(OPEN, () => ({ session: LENDABLE, lease: 5n, ttl: 60 }))
+  clock.skipped += 60_000
+  await db.put('k', 'v')
+  t.strictSame(sessionsOf(tags), ['undefined', 'undefined', 'undefined', `${LENDABLE}`])
+})

@@ -25,6 +25,9 @@ const REFUSED_MS = 1_000
 /** ...up to this. */
 const REFUSED_MAX_MS = 60_000
 
+/** An etcd has no sessions, but kvorum may take its place: the client asks again after so long. */
+const UNSUPPORTED_MS = 60_000
+
 export interface Place {
   readonly session: WriteSession
   readonly sequence: number
@@ -41,7 +44,7 @@ export class WriteSessions {
   /** Of all sessions that there may still be. */
   readonly #leases = new Map<bigint, SessionLease>()
   #opening: Promise<void> | null = null
-  /** Writes are plain until then. For ever with an etcd, which has no sessions. */
+  /** Writes are plain until then. */
   #plainUntil = -Infinity
   #refusedMs = REFUSED_MS
   #slow: readonly WriteSession[] = []
@@ -118,7 +121,8 @@ export class WriteSessions {
       this.#refusedMs = REFUSED_MS
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error
-      if (error.code === 'ERR_KV_UNIMPLEMENTED') this.#plainUntil = Infinity
+      if (error.code === 'ERR_KV_UNIMPLEMENTED')
+        this.#plainUntil = this.#channel.settings.clock.now() + UNSUPPORTED_MS
       else if (this.#insistence === 'always') throw notSent(error)
       else this.#doWithout()
     }
