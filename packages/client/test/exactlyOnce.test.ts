@@ -258,3 +258,18 @@ t.test('a client that began with etcd opens a session once kvorum has taken its 
   await db.put('k', 'v')
   t.strictSame(sessionsOf(tags), ['undefined', 'undefined', 'undefined', `${LENDABLE}`])
 })
+
+t.test('a session is given up when another cluster answers, which may ignore it', async t => {
+  const { db, fake } = await rigged(t, [])
+  const PUT = 'etcdserverpb.KV/Put'
+  fake.unary(OPEN, () => ({ header: { cluster_id: 1n }, session: LENDABLE, lease: 5n, ttl: 60 }))
+  fake.unary(PUT, () => ({ header: { cluster_id: 1n } }))
+  for (let turn = 0; turn < 2; turn++) await db.put('k', 'v')
+  t.equal(fake.count(OPEN), 1)
+  // An etcd with a copy of the data, including the lease of the session.
+  fake.unary(OPEN, () => ({ code: status.UNIMPLEMENTED, details: 'unknown service kvorum.v1.Sessions' }))
+  fake.unary(PUT, () => (fake.count(PUT) === 4 ? LOST : { header: { cluster_id: 2n } }))
+  await db.put('k', 'v')
+  await t.rejects(db.put('k', 'v'), { code: 'ERR_KV_UNAVAILABLE', outcome: 'unknown' })
+  t.equal(fake.count(PUT), 4, 'etcd would have applied it twice')
+})

@@ -109,7 +109,13 @@ class OnceChannel implements Channel {
         session.lease.renewInTime()
         try {
           const left = Math.max(deadline - clock.now(), 1)
-          return await send(Math.min(left, attemptTimeoutMs), session.headers(sequence), doubt !== null)
+          const answer = await send(
+            Math.min(left, attemptTimeoutMs),
+            session.headers(sequence),
+            doubt !== null,
+          )
+          session.answeredBy((answer as Pick<pb.PutResponse, 'header'>).header)
+          return answer
         } catch (error) {
           const isGivenUp = options.signal?.aborted === true || this.closing.aborted
           if (isGivenUp) throw doubt === null ? error : inDoubt(error)

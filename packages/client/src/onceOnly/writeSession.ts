@@ -1,4 +1,5 @@
 import { LIMITS } from '@kvorum/model'
+import type { pb } from '@kvorum/protocol'
 import type { SessionLease } from './sessionLease.js'
 
 /**
@@ -8,12 +9,15 @@ import type { SessionLease } from './sessionLease.js'
 export class WriteSession {
   readonly lease: SessionLease
   readonly #id: string
+  readonly #cluster: bigint | undefined
   readonly #underWay = new Set<number>()
   #next = 1
   /** The lowest that is under way, or `#next`. */
   #oldest = 1
 
-  constructor(id: bigint, lease: SessionLease) {
+  /** `header`: of the response that opened it. */
+  constructor(id: bigint, lease: SessionLease, header: pb.ResponseHeader | null) {
+    this.#cluster = header?.cluster_id
     this.#id = String(id)
     this.lease = lease
   }
@@ -27,6 +31,15 @@ export class WriteSession {
     const sequence = this.#next++
     this.#underWay.add(sequence)
     return sequence
+  }
+
+  /**
+   * Ends the session if another cluster has answered. An etcd with a copy of the data renews the lease but ignores the
+   * session, so it would apply a retried write twice.
+   */
+  answeredBy(header: pb.ResponseHeader | null): void {
+    if (header !== null && this.#cluster !== undefined && header.cluster_id !== this.#cluster)
+      this.lease.gone()
   }
 
   /** The write will not be sent again. */

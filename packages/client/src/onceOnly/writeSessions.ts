@@ -139,19 +139,19 @@ export class WriteSessions {
   /** Null: plain writes cost less, and will do. */
   async #opened(): Promise<WriteSession | null> {
     const askedAt = this.#channel.settings.clock.now()
-    const { session, lease, ttl, slow } = await this.#asked()
+    const { header, session, lease, ttl, slow } = await this.#asked()
     if (ttl <= 0) throw invalid(`the server opened a session that lasts ${ttl} s`)
     for (const [id, { isOver }] of this.#leases) if (isOver) this.#leases.delete(id)
     const under = new SessionLease(this.#channel, lease, ttl, askedAt)
     this.#leases.set(lease, under)
     if (slow && this.#insistence === 'whenOffered') return null
-    const opened = new WriteSession(session, under)
+    const opened = new WriteSession(session, under, header)
     if (!isLendable(sessionId(session))) this.#isSlow(opened)
     return opened
   }
 
   /** Another session does no harm where the answer got lost, so it is asked for like a read. */
-  async #asked(): Promise<Omit<pb.OpenSessionResponse, 'header'>> {
+  async #asked(): Promise<pb.OpenSessionResponse> {
     try {
       return await this.#channel.unary(METHODS.sessionOpen, { ttl: TTL }, 'read')
     } catch (error) {
@@ -160,8 +160,8 @@ export class WriteSessions {
     }
     // A server of an older release grants no lease by itself, and its sessions are slow.
     const { ID: lease, TTL: ttl } = await this.#channel.unary(METHODS.leaseGrant, { TTL }, 'read')
-    const { session } = await this.#channel.unary(METHODS.sessionOpen, { lease }, 'read')
-    return { session, lease, ttl, slow: true }
+    const { header, session } = await this.#channel.unary(METHODS.sessionOpen, { lease }, 'read')
+    return { header, session, lease, ttl, slow: true }
   }
 
   #isSlow(session: WriteSession): void {
