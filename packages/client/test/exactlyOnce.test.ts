@@ -273,3 +273,13 @@ t.test('a session is given up when another cluster answers, which may ignore it'
   await t.rejects(db.put('k', 'v'), { code: 'ERR_KV_UNAVAILABLE', outcome: 'unknown' })
   t.equal(fake.count(PUT), 4, 'etcd would have applied it twice')
 })
+
+t.test('a session in which another client has written is replaced', async t => {
+  const taken = { code: status.FAILED_PRECONDITION, details: ERRORS.sequenceAcknowledged.text }
+  const { db, tags, fake } = await rigged(t, [taken])
+  let last = LENDABLE
+  fake.unary(OPEN, () => ({ session: last++, lease: 5n, ttl: 60 }))
+  await t.rejects(db.put('k', 'v'), { code: 'ERR_KV_SEQUENCE_ACKNOWLEDGED' })
+  await db.put('k', 'v')
+  t.strictSame(sessionsOf(tags), [`${LENDABLE}`, `${LENDABLE + 1n}`])
+})

@@ -19,7 +19,11 @@ const WRITES: ReadonlySet<string> = new Set(
 /** Refusals that the servers keep as the answer to a write, so that they hold for all its sendings. */
 const JUDGED: ReadonlySet<string> = new Set((Object.keys(ERRORS) as ErrorCode[]).filter(isJudged).map(codeOf))
 
-const SESSION_GONE = codeOf('sessionNotFound')
+/**
+ * The client never acknowledges a write that it is still sending. If the servers say so, another client has the same session
+ * id, as can happen after a restore.
+ */
+const SESSION_GONE: ReadonlySet<string> = new Set([codeOf('sessionNotFound'), codeOf('sequenceAcknowledged')])
 
 type Send<Response> = (timeoutMs: number, headers?: Headers, mayBeReplay?: boolean) => Promise<Response>
 
@@ -121,7 +125,7 @@ class OnceChannel implements Channel {
           if (isGivenUp) throw doubt === null ? error : inDoubt(error)
           if (!(error instanceof KvorumError) || JUDGED.has(error.code)) throw error
           // Servers send a write on to each other more than once: nobody can tell whether it was carried out before.
-          if (error.code === SESSION_GONE) session.lease.gone()
+          if (SESSION_GONE.has(error.code)) session.lease.gone()
           if (error.outcome === 'unknown') doubt ??= error
           const retry = retryOf(usual, options.retry)
           const pause = backoffMs(retry, failures, clock.random())
