@@ -185,8 +185,8 @@ export class Endpoints {
 
   /** Goes over to them as soon as one can be reached; where none can, everything stays. */
   async useReachable(found: readonly Found[]): Promise<void> {
-    const fresh = found.filter(one => this.#known(one) === undefined)
-    if (fresh.length === found.length && !(await this.#isReached(fresh)))
+    const isConnected = found.some(one => this.#known(one)?.state === connectivityState.READY)
+    if (!isConnected && !(await this.#isReached(found)))
       throw notConnected('none of the addresses that the members list can be reached')
     this.use(found)
   }

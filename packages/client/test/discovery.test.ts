@@ -218,3 +218,19 @@ t.test('a logger hears of what cannot be followed', async t => {
   )
   t.equal(await db.get('k'), null)
 })
+
+const memberAt = ({ endpoint }: FakeServer) => ({ ID: 1n, name: 'n', clientURLs: [endpoint] })
+
+t.test('the given endpoint stays in use when the listed addresses stop being reachable', async t => {
+  const servers = await three(t)
+  const [given, member] = servers as [FakeServer, FakeServer]
+  for (const server of servers) server.unary(MEMBERS, () => ({ members: [memberAt(member)] }))
+  const db = await connect({ endpoints: given.endpoint, discovery: { members: true, refreshMs: 20 } })
+  t.teardown(() => db.close())
+  await goesTo(db, servers, [member])
+  member.stop()
+  await db.get('k', { retry: { attemptsMax: 100 } })
+  const before = given.count(MEMBERS)
+  const once = () => db.get('k', { retry: { attemptsMax: 1 } })
+  await t.resolves(until(() => given.count(MEMBERS) > before + 2, 'more questions', 10_000, once))
+})
