@@ -91,6 +91,12 @@ export class Endpoints {
     return target
   }
 
+  /** For as long as a stream is open. Returns the function that stops it; null: there is no discovery. */
+  keepFollowing(): (() => void) | null {
+    const { discovery } = this.#options
+    return discovery === null || this.ask === null ? null : discovery.keepFollowing(this, this.ask)
+  }
+
   /** One that was not tried before, or null. */
   async #reach(
     first: Target | null,

@@ -178,7 +178,11 @@ export class Transport {
     // Closing the channel leaves its streams alone, and with them the process.
     const cancel = (): void => stream.cancel()
     this.closing.addEventListener('abort', cancel, { once: true })
-    stream.on('status', () => this.closing.removeEventListener('abort', cancel))
+    const stopFollowing = this.#endpoints.keepFollowing()
+    stream.on('status', () => {
+      this.closing.removeEventListener('abort', cancel)
+      stopFollowing?.()
+    })
     return {
       stream,
       fail: error =>

@@ -3,6 +3,7 @@ import { connect, type KvorumClient, type Logger, type SrvRecord } from '@kvorum
 import { lookUp } from '#src/servers/srv.js'
 import { listedIn } from '#src/servers/listed.js'
 import { FakeServer, until, type FakeStream } from './fakeServer.js'
+import { ManualClock } from './manualClock.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
 const MEMBERS = 'etcdserverpb.Cluster/MemberList'
@@ -233,4 +234,38 @@ t.test('the given endpoint stays in use when the listed addresses stop being rea
   const before = given.count(MEMBERS)
   const once = () => db.get('k', { retry: { attemptsMax: 1 } })
   await t.resolves(until(() => given.count(MEMBERS) > before + 2, 'more questions', 10_000, once))
+})
+
+t.test('a client that only watches follows the members, too', async t => {
+  const [old, next] = (await three(t)) as [FakeServer, FakeServer]
+  const WATCH = 'etcdserverpb.Watch/Watch'
+  let members = [memberAt(old)]
+  for (const server of [old, next]) {
+    server.unary(MEMBERS, () => ({ members }))
+    server.duplex(WATCH, stream => stream.on('data', () => stream.write({ created: true })))
+  }
+  const db = await connect({ endpoints: old.endpoint, discovery: { members: true, refreshMs: 20 } })
+  t.teardown(() => db.close())
+  await db.watch('k').started
+  await until(() => old.count(MEMBERS) > 0, 'the first list')
+  members = [memberAt(old), memberAt(next)]
+  await until(() => next.count(MEMBERS) > 0, 'the new member is known')
+  old.stop()
+  await t.resolves(until(() => next.count(WATCH) > 0, 'the watch has moved'))
+})
+
+t.test('the members are no longer followed once the last stream has ended', async t => {
+  const server = await FakeServer.start(t)
+  server.unary(MEMBERS, () => ({ members: [memberAt(server)] }))
+  server.duplex('etcdserverpb.Watch/Watch', stream =>
+    stream.on('data', () => stream.write({ created: true })),
+  )
+  const clock = new ManualClock()
+  const db = await connect({ endpoints: server.endpoint, discovery: { members: true }, clock })
+  t.teardown(() => db.close())
+  const watch = db.watch('k')
+  await watch.started
+  clock.advance(100_000)
+  await watch.close()
+  await t.resolves(until(() => clock.pending === 0, 'no timer is left'))
 })

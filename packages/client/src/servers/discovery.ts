@@ -20,8 +20,8 @@ export interface DiscoveryOptions {
    */
   readonly members?: boolean
   /**
-   * How often to refresh the server list, in milliseconds. Refreshes run in the background and are triggered by calls,
-   * so an idle client makes none. Default: 30000.
+   * How often to refresh the server list, in milliseconds. Refreshes run in the background and are triggered by calls.
+   * With `members`, they also run while the client has a watch or renews a lease. An idle client makes none. Default: 30000.
    */
   readonly refreshMs?: number
   /** A custom SRV resolver. Default: `resolveSrv` from `node:dns`. */
@@ -33,7 +33,7 @@ const REFRESH_MS = 30_000
 /** Who can reach nobody asks again with every attempt, but not more often. */
 const AGAIN_MS = 1_000
 
-/** Keeps the servers of a client those that there are. Only calls make it do something: a client at rest asks nobody. */
+/** Keeps the servers of a client those that there are. Only calls and open streams make it do something: a client at rest asks nobody. */
 export class Discovery {
   readonly #options: DiscoveryOptions
   readonly #given: readonly Found[]
@@ -59,6 +59,23 @@ export class Discovery {
     if (members) {
       if (this.#followedAt <= due && !this.#isFollowing) void this.#follow(endpoints, ask)
     } else if (this.#resolvedAt <= due) void this.#resolve(endpoints, false)
+  }
+
+  /**
+   * Follows the members until the returned function is called. A stream can outlast all members that the client knows,
+   * and then nobody is left to ask. DNS can still be asked then.
+   */
+  keepFollowing(endpoints: Endpoints, ask: Ask): () => void {
+    const { members = false, refreshMs = REFRESH_MS } = this.#options
+    let cancel = (): void => undefined
+    const wait = (): void => {
+      cancel = this.#settings.clock.timer(refreshMs, () => {
+        this.keep(endpoints, ask)
+        wait()
+      })
+    }
+    if (members) wait()
+    return () => cancel()
   }
 
   /** For who can reach nobody: adds those from whom the first servers were known. Why not, or null. */
