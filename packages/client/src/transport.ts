@@ -61,6 +61,14 @@ export interface OpenStream<Request, Response> {
   readonly avoidServer: () => boolean
 }
 
+/** The server of an attempt, and what the client knew and sent at that time. */
+interface Asked {
+  readonly endpoint: Target
+  readonly headers: Headers
+  /** It was known to be a learner when it was chosen, so there was no better one. */
+  readonly wasLearner: boolean
+}
+
 /** Sends calls: picks a server, repeats what may be repeated, and turns every failure into a KvorumError. */
 export class Transport {
   readonly settings: Settings
@@ -163,6 +171,7 @@ export class Transport {
    */
   async stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>> {
     const endpoint = await this.#endpoints.acquire()
+    const wasLearner = endpoint.standing.isLearner
     const headers = await this.#session.headers()
     if (this.closed) throw closedError()
     const metadata = metadataOf(headers)
@@ -188,7 +197,7 @@ export class Transport {
       fail: error =>
         isOwnCancel(error)
           ? classify(error, 'read')
-          : (this.#failed(error, 'read', endpoint, headers, false) as KvorumError),
+          : (this.#failed(error, 'read', { endpoint, headers, wasLearner }, false) as KvorumError),
       renewed: reason => refusesToken(detailsIn(reason)) && this.#session.renew(headers),
       avoidServer: () => {
         if (this.#endpoints.isOne) return false
@@ -199,16 +208,20 @@ export class Transport {
   }
 
   /** What an attempt's failure means; also makes the next attempt avoid the server, or take a new token. */
-  #failed(error: unknown, kind: CallKind, endpoint: Target, headers: Headers, renewed: boolean): unknown {
+  #failed(
+    error: unknown,
+    kind: CallKind,
+    { endpoint, headers, wasLearner }: Asked,
+    renewed: boolean,
+  ): unknown {
     if (!isServiceError(error)) return error
     const failure = classify(error, kind)
     if (failure.retryable || failure.indeterminate) endpoint.avoid()
     if (refusesToken(error.details) && !renewed && this.#session.renew(headers))
       return atOnce(failure, new TokenRefused())
     if (failure.code !== 'ERR_KV_LEARNER') return failure
-    const isNews = !endpoint.standing.isLearner
     endpoint.standing.isLearner = true
-    return isNews && !this.#endpoints.isOne ? atOnce(failure, new AskedLearner()) : failure
+    return wasLearner || this.#endpoints.isOne ? failure : atOnce(failure, new AskedLearner())
   }
 
   /** All attempts of one call. It is one function, because every `async` layer is paid for with each call. */
@@ -224,20 +237,27 @@ export class Transport {
     const attempts = new Attempts(this.settings, options)
     const others = joined(route?.headers ?? NO_HEADERS, options.headers ?? NO_HEADERS)
     for (;;) {
-      let sent: Attempt<Response> | null = null
+      let sent: (Attempt<Response> & Asked) | null = null
       try {
         const endpoint = await this.#serverFor(attempts, route)
+        const wasLearner = endpoint.standing.isLearner
         const asked = this.#session.headers(others)
         const headers = asked instanceof Promise ? await attempts.untilToken(asked) : asked
         const way = this.#ways?.to(endpoint) ?? null
-        sent = { endpoint, way, method, message, headers, timeoutMs: attempts.timeoutMs(kind), kind }
+        sent = {
+          endpoint,
+          way,
+          method,
+          message,
+          headers,
+          timeoutMs: attempts.timeoutMs(kind),
+          kind,
+          wasLearner,
+        }
         return await send(sent, call)
       } catch (error) {
         if (call.aborted !== null) throw error
-        const failure =
-          sent === null
-            ? error
-            : this.#failed(error, kind, sent.endpoint, sent.headers, attempts.hasRenewedToken)
+        const failure = sent === null ? error : this.#failed(error, kind, sent, attempts.hasRenewedToken)
         if (failure instanceof KvorumError && !failure.indeterminate) call.mayHaveEffect = false
         await attempts.pauseOrThrow(failure, this.closing)
         if (call.aborted !== null) throw failure
@@ -262,6 +282,7 @@ export class Transport {
   async #authenticate(name: string, password: string, call: PendingCall): Promise<string> {
     const { settings } = this
     const endpoint = await this.#endpoints.acquire()
+    const wasLearner = endpoint.standing.isLearner
     const method = METHODS.authenticate
     const message = method.encode({ name, password })
     const timeoutMs = settings.attemptTimeoutMs
@@ -272,7 +293,7 @@ export class Transport {
     } catch (error) {
       // Whoever has a password need not know whether anybody asks for it.
       if (isServiceError(error) && error.details === ERRORS.authNotEnabled.text) return ''
-      throw this.#failed(error, 'read', endpoint, headers, true)
+      throw this.#failed(error, 'read', { endpoint, headers, wasLearner }, true)
     }
   }
 }

@@ -91,3 +91,26 @@ t.test('a call to a named server renews an expired token, once', async t => {
   for (const server of rig.servers) server.unary('etcdserverpb.Auth/Authenticate', () => ({ token: 'fresh' }))
   await t.resolves(rig.db.status(endpoint))
 })
+
+t.test('all calls that reach a learner before it is known as one go on to a voter', async t => {
+  const clock = new ManualClock()
+  const { servers, db } = await start(t, { clock })
+  const [voter, learner] = servers as [FakeServer, FakeServer]
+  const refusal = { code: status.FAILED_PRECONDITION, details: 'etcdserver: rpc not supported for learner' }
+  learner.unary(RANGE, () => refusal)
+  await t.resolves(Promise.all(Array.from({ length: 6 }, () => db.get('k'))))
+  // It may have been promoted by now, so it is tried again.
+  clock.advance(60_000)
+  await t.resolves(Promise.all(Array.from({ length: 6 }, () => db.get('k'))))
+  voter.unary(RANGE, () => refusal)
+  await t.rejects(db.get('k'), { code: 'ERR_KV_LEARNER' }, 'there are only learners')
+})
+
+t.test('so do new watches', async t => {
+  const { servers, db } = await start(t, { retry: { initialMs: 1 } })
+  const [voter, learner] = servers as [FakeServer, FakeServer]
+  const refusal = { code: status.FAILED_PRECONDITION, details: 'etcdserver: rpc not supported for learner' }
+  voter.duplex('etcdserverpb.Watch/Watch', stream => stream.on('data', () => stream.write({ created: true })))
+  learner.duplex('etcdserverpb.Watch/Watch', stream => stream.emit('error', refusal))
+  await t.resolves(Promise.all(Array.from({ length: 6 }, () => db.watch('k').started)))
+})
