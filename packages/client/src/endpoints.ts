@@ -1,4 +1,5 @@
 import { connectivityState } from '@grpc/grpc-js'
+import type { CallKind } from './classify.js'
 import type { Clock } from './clock.js'
 import { parseEndpoint, type Target } from './endpoint.js'
 import { notConnected } from './error.js'
@@ -116,11 +117,10 @@ export class Endpoints {
 
   #pick(tried: ReadonlySet<Target>, route: Route | null): Target | null {
     const all = this.#all
-    this.#turn = (this.#turn + 1) % Math.max(all.length, 1)
     let best = Infinity
     let among: Target[] = []
     for (let at = 0; at < all.length; at++) {
-      const each = all[(this.#turn + at) % all.length]!
+      const each = all[(this.#turn + 1 + at) % all.length]!
       if (tried.has(each)) continue
       // Every state is read, so that every lost connection is set going again.
       const rank = each.standing.isLearner && route?.mayBeOld !== true ? 5 : this.#rankOf(each)
@@ -133,11 +133,17 @@ export class Endpoints {
   }
 
   #choose(among: readonly Target[], route: Route | null): Target {
-    if (route === null) return this.#options.pick(among, 'read')
+    if (route === null) return this.#byStrategy(among, 'read')
     const { kind, suits, isUnfit } = route
     const fit = isUnfit === null ? among : among.filter(target => !isUnfit(target))
     const from = fit.length === 0 ? among : fit
-    return suits?.(from, kind) ?? this.#options.pick(from, kind)
+    return suits?.(from, kind) ?? this.#byStrategy(from, kind)
+  }
+
+  /** Only these calls use up a turn. Otherwise a program that reads and writes alternately would always read from one server. */
+  #byStrategy(among: readonly Target[], kind: CallKind): Target {
+    this.#turn = (this.#turn + 1) % this.#all.length
+    return this.#options.pick(among, kind)
   }
 
   #rankOf(target: Target): number {

@@ -157,3 +157,16 @@ t.test('a server that owes answers is left alone until it gives one', async t =>
   route.ends(true)
   t.equal((await calls(30))[1], 10)
 })
+
+t.test('writes that go to the leader do not use up the turns of other calls', async t => {
+  const { targets, endpoints, calls } = serversOf('roundRobin', 2)
+  const reads: number[][] = []
+  for (let round = 0; round < 2; round++) {
+    reads.push(await calls(1))
+    const write = new Route('write')
+    write.suits = () => targets[0]!
+    await endpoints.acquire(1_000, write)
+    write.ends(true)
+  }
+  t.notSame(reads[0], reads[1])
+})
