@@ -16,7 +16,7 @@ const LENDABLE = 2n ** 63n + 9n
 interface Rig {
   readonly fake: FakeServer
   readonly db: KvorumClient
-  /** The sessions that came with the puts. */
+  /** The sessions that came with the puts, with the writes of each numbered from 1. */
   readonly tags: string[]
 }
 
@@ -25,8 +25,11 @@ async function rigged(t: Test, answers: readonly (typeof LOST)[], options = {}):
   const fake = await FakeServer.start(t)
   const tags: string[] = []
   fake.unary(OPEN, () => ({ session: LENDABLE, lease: 5n, ttl: 60 }))
+  const firsts = new Map<string, number>()
   fake.unary('etcdserverpb.KV/Put', (_, metadata) => {
-    tags.push(String(metadata.get('kvorum-session')[0]))
+    const [id, ...numbers] = String(metadata.get('kvorum-session')[0]).split(':')
+    if (!firsts.has(id!)) firsts.set(id!, Number(numbers[1]))
+    tags.push([id, ...numbers.map(number => Number(number) - firsts.get(id!)! + 1)].join(':'))
     return answers[tags.length - 1] ?? { header: { revision: 5 } }
   })
   const db = await connect({
@@ -282,4 +285,20 @@ t.test('a session in which another client has written is replaced', async t => {
   await t.rejects(db.put('k', 'v'), { code: 'ERR_KV_SEQUENCE_ACKNOWLEDGED' })
   await db.put('k', 'v')
   t.strictSame(sessionsOf(tags), [`${LENDABLE}`, `${LENDABLE + 1n}`])
+})
+
+t.test('two clients that were given the same session id do not use the same sequence numbers', async t => {
+  const fake = await FakeServer.start(t)
+  const tags = new Set<string>()
+  fake.unary(OPEN, () => ({ session: LENDABLE, lease: 5n, ttl: 60 }))
+  fake.unary('etcdserverpb.KV/Put', (_, metadata) => {
+    tags.add(String(metadata.get('kvorum-session')[0]))
+    return { header: { revision: 5 } }
+  })
+  for (const random of [0.25, 0.2501]) {
+    const clock = Object.assign(new ManualClock(), { random: () => random })
+    await using db = await connect({ endpoints: fake.endpoint, clock })
+    for (const value of ['1', '2', '3']) await db.put('k', value)
+  }
+  t.equal(tags.size, 6)
 })

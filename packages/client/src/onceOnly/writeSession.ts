@@ -3,6 +3,12 @@ import type { pb } from '@kvorum/protocol'
 import type { SessionLease } from './sessionLease.js'
 
 /**
+ * A session starts at a random one of so many sequence numbers. A restored or recreated cluster can give its id to another
+ * client; if both used the same numbers, one would get the other's saved response for a write that was never applied.
+ */
+const FIRST_SEQUENCES = 2 ** 28
+
+/**
  * A session of the servers: they carry out each of its sequences once, however often it is sent, and keep the answer until
  * the client says that it has it.
  */
@@ -11,12 +17,13 @@ export class WriteSession {
   readonly #id: string
   readonly #cluster: bigint | undefined
   readonly #underWay = new Set<number>()
-  #next = 1
+  #next: number
   /** The lowest that is under way, or `#next`. */
-  #oldest = 1
+  #oldest: number
 
-  /** `header`: of the response that opened it. */
-  constructor(id: bigint, lease: SessionLease, header: pb.ResponseHeader | null) {
+  /** `header`: of the response that opened it. `random`: from 0 up to 1. */
+  constructor(id: bigint, lease: SessionLease, header: pb.ResponseHeader | null, random: number) {
+    this.#next = this.#oldest = 1 + Math.floor(random * FIRST_SEQUENCES)
     this.#cluster = header?.cluster_id
     this.#id = String(id)
     this.lease = lease

@@ -145,7 +145,7 @@ export class WriteSessions {
     const under = new SessionLease(this.#channel, lease, ttl, askedAt)
     this.#leases.set(lease, under)
     if (slow && this.#insistence === 'whenOffered') return null
-    const opened = new WriteSession(session, under, header)
+    const opened = new WriteSession(session, under, header, this.#channel.settings.clock.random())
     if (!isLendable(sessionId(session))) this.#isSlow(opened)
     return opened
   }
