@@ -76,6 +76,10 @@ export function driveMeasuring(turn: Turn, bytesMax: number, merges: boolean): v
   }
 }
 
+/** Its size comes from a split, and this node has not read it since: it may be far larger than it counts. */
+export const isUnread = ({ measured }: Measuring, { group, epoch }: Machine): boolean =>
+  epoch > 1 && measured.get(group)?.epoch !== epoch
+
 /** A count that began too low stops at zero, so it no longer tells how much has been freed. */
 function isEstimated({ measured }: Measuring, { group, epoch, logicalBytes, reclaimed }: Machine): boolean {
   const known = measured.get(group)

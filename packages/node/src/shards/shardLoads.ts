@@ -13,10 +13,10 @@ import {
 } from '@kvorum/placement'
 import { isReadElsewhere, noteRemote } from '../calls/remotes.js'
 import { leads } from '../state/membership.js'
-import { sendTo, type Group, type Turn } from '../state/state.js'
+import { sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { BalanceOptions } from '../state/types.js'
 import { createDemand, type Demand, type Middle } from './demand.js'
-import { bytesOf, driveMeasuring, type Measuring } from './measuring.js'
+import { bytesOf, driveMeasuring, isUnread, type Measuring } from './measuring.js'
 import { hasMoreVotersThanReplicas, splitBytesOf } from './splitView.js'
 
 /** The load of each shard. Leaders report it to all members, so any of them can lead the meta group or show a plan. */
@@ -64,12 +64,15 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
     if (loads.told.size > 0) loads.told.clear()
     return
   }
-  driveMeasuring(turn, bytesMax, balance.mergeBytes > 0 && meta.shards.shards.length > 1)
+  const merges = balance.mergeBytes > 0 && meta.shards.shards.length > 1
+  driveMeasuring(turn, bytesMax, merges)
   if (now < loads.due) return
   loads.due = now + balance.tellLoadsMs
   forget(turn, meta, balance.tellLoadsMs * STALE_AFTER)
   noteMoves(turn, meta)
-  const own = [...state.groups.values()].flatMap(group => loadOf(turn, group, bytesMax, balance))
+  const own = [...state.groups.values()]
+    .flatMap(group => loadOf(turn, group, bytesMax, balance))
+    .filter(load => !merges || !invitesWrongMerge(state, load, balance))
   receiveLoads(turn, state.options.self, own)
   if (own.length > 0)
     for (const [node, peer] of state.peers)
@@ -77,6 +80,16 @@ export function driveShardLoads(turn: Turn, meta: MetaState): void {
   const shards = [...loads.told.values()]
   loads.heats = heatsAfter(loads.heats, shards, now, balance.busyRequests)
 }
+
+/** A quiet shard that only seems small is not reported until it has been read. */
+const invitesWrongMerge = (
+  { groups, loads }: NodeState,
+  { group, bytes, requests }: ShardLoad,
+  { mergeBytes, busyRequests }: BalanceOptions,
+): boolean =>
+  bytes < mergeBytes &&
+  requests <= busyRequests * QUIET_SHARE &&
+  isUnread(loads.measuring, groups.get(group)!.machine.shard!)
 
 /** Splits and merges need them. So does the balancer, or it would not know who leads the shards that its own node has no replica of. */
 const needsReports = (meta: MetaState, balance: BalanceOptions): boolean =>
