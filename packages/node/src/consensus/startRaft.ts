@@ -75,7 +75,7 @@ function judgeLog(recovered: RecoveredGroup, machine: GroupMachine): Verdict {
 }
 
 /** The term of an entry of the recovered log; null beyond its end. */
-function termIn({ base, termRuns, lastIndex }: RecoveredGroup, index: Index): Term | null {
+export function termIn({ base, termRuns, lastIndex }: RecoveredGroup, index: Index): Term | null {
   if (index === base.index) return base.term
   if (index > lastIndex) return null
   return termRuns.findLast(run => run.first <= index)?.term ?? null

@@ -1,9 +1,12 @@
-import { assert, EMPTY, equalBytes, isEmptyRange, type GroupId } from '@kvorum/model'
+import { assert, EMPTY, equalBytes, isEmptyRange, type GroupId, type LogBase } from '@kvorum/model'
 import { beginInstall, finishInstall, overlayPut, unmarkRetired } from '@kvorum/machine'
 import { MERGES_FROM_LEVEL } from '@kvorum/placement'
+import { termAt } from '@kvorum/raft'
+import { termIn } from '../consensus/startRaft.js'
 import { hasState } from '../state/groupMachine.js'
 import { isAbsorbed, levelInUse, metaOf } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
+import type { RecoveredGroup } from '../state/types.js'
 import { clearRows } from '../store/clearRows.js'
 import { afterNextSync } from '../store/flush.js'
 import { stopBorrowing } from '../transactions/lending.js'
@@ -20,6 +23,7 @@ export function tendAbsorbed(turn: Turn): void {
   for (const [id, { phase, group }] of state.replicas.retired) {
     if (phase !== 'gone' || !isAbsorbed(state, id)) continue
     if (group !== null) state.replicas.dissolved.add(id)
+    if (!state.groups.has(id)) dissolveRetired(state, id, group)
     forget(state, id)
   }
   for (const [id, { waiting }] of state.remotes)
@@ -59,6 +63,33 @@ function discard(turn: Turn, group: Group): void {
       done: () => forget(state, group.id),
     })
   })
+}
+
+/**
+ * A replica that moved away kept its log in case the shard came back. It has no state that needs the entries, so the
+ * committed ones go at once. The rest stays, as in `dissolve`. `group` is null if it moved before this node started.
+ */
+function dissolveRetired(state: NodeState, id: GroupId, group: Group | null): void {
+  const base = group === null ? recoveredCommit(state.dormant.groups.get(id)) : durableCommit(group)
+  if (base !== null) state.persisting.released.set(id, base)
+  if (group !== null) group.raft = null
+  state.replicas.dissolved.add(id)
+  state.dormant.groups.delete(id)
+  state.hub.shards.delete(id)
+}
+
+/** The last committed entry on the disk. Null: there is none, or the log is damaged. */
+function durableCommit({ raft, quarantined }: Group): LogBase | null {
+  if (raft === null || quarantined !== null) return null
+  const index = Math.min(raft.commit, raft.stable)
+  return index > raft.base.index ? { index, term: termAt(raft, index)! } : null
+}
+
+/** The same for a log that was only read at the start. */
+function recoveredCommit(log: RecoveredGroup | undefined): LogBase | null {
+  if (log === undefined || log.corrupt !== null) return null
+  const index = Math.min(log.hardState.commit, log.lastIndex)
+  return index > log.base.index ? { index, term: termIn(log, index)! } : null
 }
 
 function forget({ replicas, overlay }: NodeState, id: GroupId): void {

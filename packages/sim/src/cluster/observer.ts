@@ -175,6 +175,8 @@ export class Observer {
       }
     }
     for (const { group, persist } of order.groups) {
+      // The replica moved away before this start, and only gives up committed entries of an absorbed shard.
+      if (!view.replicas.has(group) && view.dissolved?.has(group) === true) continue
       const { at } = view.replicas.get(group)!
       const { hardState } = persist
       const { durable } = this.invariants.ledger.replica(at)!
