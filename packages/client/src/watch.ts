@@ -11,6 +11,7 @@ import { wholeNumber } from './numbers.js'
 import { openedUnless } from './opening.js'
 import { oneOf, revisionOf } from './operations.js'
 import { checkNames } from './optionNames.js'
+import { checkNotSetBack } from './setBack.js'
 import type { Channel } from './channel.js'
 import type { Stream } from './transport.js'
 
@@ -54,7 +55,8 @@ const QUEUE_DEFAULT = 64
  * A watch that survives lost connections: it resumes after the last revision it received, on another server if needed.
  * Iterate over the watcher for single events, or over `batches()` for whole revisions; it can be iterated only once.
  * Iteration ends when the watcher or the client is closed. It rejects if the signal is aborted or the watch fails, for
- * example with ERR_KV_COMPACTED if the history it needs has been compacted.
+ * example with ERR_KV_COMPACTED if the history it needs has been compacted, or the cluster has gone back to an earlier
+ * revision.
  */
 export class Watcher implements AsyncIterable<WatchEvent> {
   /**
@@ -71,6 +73,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   #stream: WatchStream | null = null
   /** Revision to go on with; 0 until the server has named one. */
   #next: number
+  /** The highest revision before `#next` that the cluster is known to have had. */
+  #reached: number
   #handedOut: number | null = null
   #failures = 0
   #hasStarted = false
@@ -86,6 +90,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     this.#followsRead = followsRead
     this.#channel = channel
     this.#next = options.from === undefined ? 0 : wholeNumber('from', options.from, 0)
+    this.#reached = followsRead ? this.#next - 1 : 0
     this.#queue = new BoundedQueue(wholeNumber('queueMax', options.queueMax ?? QUEUE_DEFAULT, 1))
     this.#tellsProgress = options.progress === true
     this.#create = {
@@ -220,27 +225,38 @@ export class Watcher implements AsyncIterable<WatchEvent> {
 
   async #receive(response: pb.WatchResponse): Promise<void> {
     if (response.canceled) throw cancelError(response)
+    if (response.created) return this.#created(revisionOf(response))
     this.#failures = 0
-    if (response.created) {
-      this.#hasStarted = true
-      if (this.#next === 0) this.#next = revisionOf(response) + 1
-      this.#tellStarted(this.#next - 1)
-      return
-    }
     if (response.events.length === 0) {
       // The server promises that nothing at or below its revision is still to come.
       const revision = revisionOf(response)
       if (revision < this.#next) return
-      this.#next = revision + 1
+      this.#passed(revision)
       if (this.#tellsProgress) await this.#queue.push({ revision, events: [] })
       return
     }
     for (const batch of batchesOf(response.events)) {
       // Told already, on a connection before this one.
       if (batch.revision < this.#next) continue
-      this.#next = batch.revision + 1
+      this.#passed(batch.revision)
       await this.#queue.push(batch)
     }
+  }
+
+  /** A server accepts a watch from a revision that it has not reached, and sends nothing until then. */
+  async #created(revision: number): Promise<void> {
+    if (revision < this.#reached)
+      await checkNotSetBack(this.#channel, this.#create.key!, this.#reached, this.#stop.signal)
+    this.#failures = 0
+    this.#hasStarted = true
+    if (this.#next === 0) this.#next = revision + 1
+    this.#reached = Math.max(this.#reached, Math.min(revision, this.#next - 1))
+    this.#tellStarted(this.#next - 1)
+  }
+
+  #passed(revision: number): void {
+    this.#reached = revision
+    this.#next = revision + 1
   }
 }
 

@@ -115,6 +115,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   async *#existing(reading: Reading): AsyncGenerator<ChangeBatch, number, undefined> {
     const { signal } = reading
     const { revision } = await this.#db.range(this.#position, { signal })
+    if (revision < Math.max(reading.handedOut, reading.marked)) await forgetPositions(reading)
     let events: WatchEvent[] = []
     for await (const entry of this.#db.entries(this.#keys, { revision, signal })) {
       if (this.#isOwn(entry)) continue
@@ -149,8 +150,11 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     // The batch may have been buffered since before the lock was lost, and another process may be reading by now.
     reading.signal.throwIfAborted()
     reading.handedOut = batch.revision
+    // A batch is ahead of `handedOut` only if the cluster has gone back since.
     return new ChangeBatch(batch, kind, () =>
-      kind === 'keys' ? Promise.resolve() : this.#done(reading, batch.revision),
+      kind === 'keys' || batch.revision > reading.handedOut
+        ? Promise.resolve()
+        : this.#done(reading, batch.revision),
     )
   }
 
@@ -188,6 +192,13 @@ interface Reading {
   done: number
   /** Resolves when all saves so far have finished or failed. */
   saving: Promise<void>
+}
+
+/** The cluster has gone back to an earlier revision. Positions from before would keep the lower ones from being saved. */
+async function forgetPositions(reading: Reading): Promise<void> {
+  reading.handedOut = 0
+  await reading.saving
+  reading.marked = reading.done = 0
 }
 
 const BEGINNINGS = { keys: 0, now: 1 } as const
