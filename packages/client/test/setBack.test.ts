@@ -139,3 +139,12 @@ t.test('a change stream lists the keys again, and saves the lower positions', as
   t.strictSame(saved, ['10', '4'])
   await batches.return()
 })
+
+t.test('a new leader is reported even if its revision is that of the one before', async t => {
+  const { cluster, db } = await start(t)
+  cluster.rows = [row('e/1', 'ann', 2)]
+  const leaders = db.leaders('e')
+  t.equal((await leaders.next()).value?.text(), 'ann')
+  cluster.restore(2, [row('e/2', 'bob', 2)])
+  t.equal((await finished(leaders.next())).value?.text(), 'bob')
+})

@@ -67,14 +67,18 @@ export async function* leadersOf(
 ): AsyncGenerator<Entry, void, undefined> {
   checkNames('view', options)
   const prefix = folderOf('the name of an election', name)
-  let told = 0
+  let told: Entry | null = null
   for (;;) {
     const { entries, revision } = await db.range({ prefix }, { ...FIRST, ...options })
     const [leader] = entries
-    if (leader !== undefined && leader.modRevision !== told) {
-      told = leader.modRevision
+    if (leader !== undefined && !isSame(leader, told)) {
+      told = leader
       yield leader
     }
     if (!(await nextChange(db, leader ?? { prefix }, revision + 1, options.signal))) return
   }
 }
+
+/** A restored or recreated cluster can give the same revision to another leader. */
+const isSame = (leader: Entry, told: Entry | null): boolean =>
+  leader.modRevision === told?.modRevision && Buffer.compare(leader.key, told.key) === 0
