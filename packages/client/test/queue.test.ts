@@ -117,3 +117,28 @@ t.test('a take can be aborted while it waits for its lease', async t => {
   }))
   await t.rejects(client.queue('mail').take({ signal: enough.signal }), { message: 'enough' })
 })
+
+t.test('a job leaves alone the claim that another worker has made at the same revision', async t => {
+  const server = await FakeServer.start(t)
+  const client = await connect({ endpoints: server.endpoint })
+  t.teardown(() => client.close())
+  let token: string | null = null
+  server.unary('etcdserverpb.Lease/LeaseGrant', () => ({ ID: 7n, TTL: 600 }))
+  server.unary('etcdserverpb.KV/Range', ({ key }) => ({
+    header: HEADER,
+    kvs: String(key) === 'mail/jobs/' ? [JOB] : [],
+  }))
+  server.unary(TXN, ({ compare: [condition], success: [operation] }) => {
+    if (operation!.request_put) token = String(operation!.request_put.value)
+    else if (condition!.create_revision === HEADER.revision || String(condition!.value) === token)
+      token = null
+    else return { header: HEADER, succeeded: false, responses: [{ response_range: { kvs: [JOB] } }] }
+    return { header: HEADER, succeeded: true }
+  })
+  const job = await client.queue('mail').take()
+  // A cluster that was restored from a snapshot has used the revision again.
+  token = 'of another worker'
+  await job.release()
+  t.equal(token, 'of another worker')
+  await t.rejects(job.done(), { code: 'ERR_KV_LOCK_LOST' })
+})

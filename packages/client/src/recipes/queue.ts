@@ -3,7 +3,6 @@ import { backoffMs, RETRY_DEFAULT } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
 import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
-import type { Fence } from '../fence.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
@@ -118,15 +117,14 @@ export class Queue {
     }
     // The signal does not cancel the request: a canceled claim could be applied after it has been withdrawn.
     const claiming = untilKnown(this.#db, txn, undefined)
-    const { succeeded, revision, results } = await unlessAborted(claiming, signal).catch((error: unknown) => {
+    const { succeeded, results } = await unlessAborted(claiming, signal).catch((error: unknown) => {
       this.#withdraw(claiming, key, token, lease).catch(() => undefined)
       throw error
     })
-    if (succeeded) return new Job(this.#db, entry, { key, revision }, lease.signal)
     const [found] = results
     const claim = found?.kind === 'range' ? found.entries[0] : undefined
-    if (claim?.text() !== token) return null
-    return new Job(this.#db, entry, { key, revision: claim.createRevision }, lease.signal)
+    if (!succeeded && claim?.text() !== token) return null
+    return new Job(this.#db, entry, { key, token }, lease.signal)
   }
 
   /** A claim that no Job stands for would hide its job for as long as the lease is renewed. */
@@ -173,6 +171,12 @@ function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal | undefi
   })
 }
 
+/** The key that hides a job, and its random value. Unlike a revision, the value does not repeat after a restore. */
+interface Claim {
+  readonly key: Uint8Array
+  readonly token: string
+}
+
 /** A job that this client has taken. No other worker can take it until it is released or its lease is lost. */
 export class Job {
   readonly value: Uint8Array
@@ -180,10 +184,10 @@ export class Job {
   readonly signal: AbortSignal
   readonly #db: Keyspace
   readonly #key: Uint8Array
-  readonly #claim: Fence
+  readonly #claim: Claim
 
   /** @internal */
-  constructor(db: Keyspace, entry: Entry, claim: Fence, signal: AbortSignal) {
+  constructor(db: Keyspace, entry: Entry, claim: Claim, signal: AbortSignal) {
     this.value = entry.value
     this.signal = signal
     this.#db = db
@@ -228,7 +232,7 @@ export class Job {
   }
 
   get #isOurs(): Comparison {
-    return compare.create({ key: this.#claim.key }, '=', this.#claim.revision)
+    return compare.value({ key: this.#claim.key }, '=', this.#claim.token)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
