@@ -78,6 +78,18 @@ t.test('waiting and following from where there is no history', async t => {
     t.match(await ask(server, 'GET', path), { status: 400, body: { code: 'futureRevision' } }, path)
 })
 
+t.test('a long poll from before a compaction gets the value, which a restore may have set back', async t => {
+  await using server = await withHistory()
+  for (const name of ['a', 'b', 'b', 'b']) await ask(server, 'PUT', `/${name}`, 'old')
+  await compact(server, 4)
+  const answer = await ask(server, 'GET', '/a?wait=1&after=3')
+  t.match(answer, { status: 200, text: 'old' })
+  t.equal(answer.headers.get('kvorum-revision'), '5')
+  // The revision of the key itself, and one that is not compacted.
+  const waiting = [2, 4].map(after => ask(server, 'GET', `/a?wait=1&after=${after}`))
+  t.match(await Promise.all(waiting), [{ status: 204 }, { status: 204 }])
+})
+
 t.test('events: each change, and where to go on', async t => {
   await using server = await withHistory()
   await ask(server, 'PUT', '/x/1', 'old')

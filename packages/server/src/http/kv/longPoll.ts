@@ -26,6 +26,11 @@ export async function waitForKey(exchange: Exchange, { after, seconds }: Wait): 
     if (!then.ok) return problemOf(then.error)
     if (then.value.kv !== null) return missing(revision)
   }
+  if (after !== null && kv !== null && kv.mod < after && after < revision) {
+    // A restore brings back older values and compacts the history, so the client may have another value than this.
+    const then = await readKey(calls, key, after)
+    if (!then.ok) return then.error.code === 'compacted' ? valueAnswer(now.value) : problemOf(then.error)
+  }
   const news = await firstNews(exchange, { range: pointRange(key), after: revision }, seconds)
   if (news.kind === 'refused') return problemOf(news.error)
   if (news.kind === 'nothing') return unchanged(news.revision)
