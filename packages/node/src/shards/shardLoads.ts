@@ -91,7 +91,7 @@ const invitesWrongMerge = (
   requests <= busyRequests * QUIET_SHARE &&
   isUnread(loads.measuring, groups.get(group)!.machine.shard!)
 
-/** Splits and merges need them. So does the balancer, or it would not know who leads the shards that its own node has no replica of. */
+/** Splits and merges need them. They also tell the balancer who leads the shards that its own node does not hold. */
 const needsReports = (meta: MetaState, balance: BalanceOptions): boolean =>
   balance.tellLoadsMs !== Infinity &&
   (splitBytesOf(meta, balance) > 0 || balance.mergeBytes > 0 || hasMoreVotersThanReplicas(meta))
