@@ -1,3 +1,4 @@
+import { equalBytes } from '@kvorum/model'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
@@ -81,4 +82,4 @@ export async function* leadersOf(
 
 /** A restored or recreated cluster can give the same revision to another leader. */
 const isSame = (leader: Entry, told: Entry | null): boolean =>
-  leader.modRevision === told?.modRevision && Buffer.compare(leader.key, told.key) === 0
+  leader.modRevision === told?.modRevision && equalBytes(leader.key, told.key)
