@@ -259,7 +259,7 @@ export interface BalanceOptions {
   readonly mergeBytes: number
   /** How often the leader of a shard reports its load to the others, if they need it; Infinity: never. */
   readonly tellLoadsMs: Millis
-  /** Requests between two such reports below which no shard is split or moved for having many of them... */
+  /** Requests between two such reports that make a shard busy: it may be split, and has a weight of 1... */
   readonly busyRequests: number
   /** ...and how long a shard must have had them. */
   readonly hotForMs: Millis
