@@ -22,8 +22,8 @@ export function tendAbsorbed(turn: Turn): void {
     if (isAbsorbed(state, group.id) && isUseless(state, group)) discard(turn, group)
   for (const [id, { phase, group }] of state.replicas.retired) {
     if (phase !== 'gone' || !isAbsorbed(state, id)) continue
-    if (group !== null) state.replicas.dissolved.add(id)
     if (!state.groups.has(id)) dissolveRetired(state, id, group)
+    else if (group !== null) state.replicas.dissolved.add(id)
     forget(state, id)
   }
   for (const [id, { waiting }] of state.remotes)

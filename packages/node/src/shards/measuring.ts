@@ -81,9 +81,10 @@ export const isUnread = ({ measured }: Measuring, { group, epoch }: Machine): bo
   epoch > 1 && measured.get(group)?.epoch !== epoch
 
 /** A count that began too low stops at zero, so it no longer tells how much has been freed. */
-function isEstimated({ measured }: Measuring, { group, epoch, logicalBytes, reclaimed }: Machine): boolean {
-  const known = measured.get(group)
-  if (known?.epoch !== epoch) return epoch > 1
+function isEstimated(measuring: Measuring, shard: Machine): boolean {
+  const { group, epoch, logicalBytes, reclaimed } = shard
+  const known = measuring.measured.get(group)
+  if (known?.epoch !== epoch) return isUnread(measuring, shard)
   const uncounted = reclaimed > known.reclaimed ? known.bytes - known.counted : 0
   return logicalBytes < Math.max(known.counted, uncounted) / 4
 }
