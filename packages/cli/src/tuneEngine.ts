@@ -10,14 +10,19 @@ export function tuneEngine(): void {
   // Requests wait long enough for V8 to start making them in the old generation, where dead ones keep young objects alive.
   setFlagsFromString('--no-allocation-site-pretenuring')
   // Only the V8 of Node.js 20 has the flag for this.
-  if (process.versions.node.startsWith('20.')) optimiseSooner()
+  if (process.versions.node.startsWith('20.')) optimiseEverSooner(FIRST_BUDGET)
 }
 
-/** For so long after a start most code is new to V8, and compiling all of it at once would take the CPU from requests. */
-const WARM_UP_MS = 30_000
+/** How many bytes of bytecode a function runs before V8 considers optimising it. V8's own budget is about half of the first. */
+const FIRST_BUDGET = 128_000
+const LAST_BUDGET = 2_000
+const HALVED_EVERY_MS = 8_000
 
-/** A request passes hundreds of short functions, each once. By default they take tens of thousands of requests to be optimised. */
-function optimiseSooner(): void {
-  setFlagsFromString('--interrupt-budget=12000')
-  setTimeout(() => setFlagsFromString('--interrupt-budget=2000'), WARM_UP_MS).unref()
+/**
+ * A request passes through hundreds of short functions, each once, so by default they take tens of thousands of requests to be
+ * optimised. But optimising all of them at once takes the CPU from the requests, so the hottest go first.
+ */
+function optimiseEverSooner(budget: number): void {
+  setFlagsFromString(`--interrupt-budget=${budget}`)
+  if (budget > LAST_BUDGET) setTimeout(() => optimiseEverSooner(budget / 2), HALVED_EVERY_MS).unref()
 }
