@@ -24,6 +24,16 @@ const OUTPUT_MS = 5_000
 const { NODE_EXTRA_CA_CERTS: KVORUM_TEST_REGISTRY_CERTS, ...inherited } = process.env
 const env = { KVORUM_TEST_REGISTRY_CERTS, ...inherited, TAP: '1', TAP_TIMEOUT: String(TIMEOUT_SECONDS) }
 
+/**
+ * Most files end after a few seconds, so optimising their code eagerly costs more than it saves. The other core is busy, and cannot
+ * help to collect garbage. Only the V8 of Node.js 20 has the last flag.
+ */
+const ENGINE_FLAGS = [
+  '--min-semi-space-size=16',
+  '--no-parallel-scavenge',
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=300000'] : []),
+]
+
 /** A file passes if it ends with status 0, and its totals name some checks and no failure. */
 export async function runFile(file: string): Promise<FileResult> {
   const begun = performance.now()
@@ -42,7 +52,7 @@ export async function runFile(file: string): Promise<FileResult> {
 }
 
 async function outputOf(file: string): Promise<{ status: number | string; output: string }> {
-  const child = spawn(process.execPath, [file], {
+  const child = spawn(process.execPath, [...ENGINE_FLAGS, file], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env,
     timeout: KILL_MS,
