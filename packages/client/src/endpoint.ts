@@ -66,6 +66,7 @@ export class Endpoint implements Target {
   readonly client: Client
   readonly standing: Standing
   weight = 1
+  #isClosed = false
 
   constructor(address: string, credentials: ChannelCredentials, options: ChannelOptions, clock: Clock) {
     this.address = address
@@ -74,7 +75,8 @@ export class Endpoint implements Target {
   }
 
   get state(): connectivityState {
-    return this.client.getChannel().getConnectivityState(true)
+    // Asked to connect, the library brings even a closed channel back, and keeps it connected for good.
+    return this.#isClosed ? connectivityState.SHUTDOWN : this.client.getChannel().getConnectivityState(true)
   }
 
   avoid(): void {
@@ -108,6 +110,7 @@ export class Endpoint implements Target {
   }
 
   close(): void {
+    this.#isClosed = true
     this.client.close()
   }
 }
