@@ -34,8 +34,8 @@ export class Endpoints {
   #all: readonly Target[]
   #turn = 0
   #isClosed = false
-  /** Servers that are not chosen any more, and not closed yet. */
-  readonly #retired = new Set<Target>()
+  /** Servers that are open but never chosen: those that have been retired, and those that are being tried out. */
+  readonly #aside = new Set<Target>()
 
   constructor(all: readonly Target[], options: EndpointsOptions) {
     this.#all = all
@@ -65,7 +65,7 @@ export class Endpoints {
     const tried = new Set<Target>()
     const nextWaitMs = this.#waitsWithin(timeoutMs)
     let target = await this.#reach(first, nextWaitMs, route, tried, failures)
-    if (target === null && discovery !== null) {
+    if (target === null && discovery !== null && !this.#isClosed) {
       const failure = await discovery.restart(this, nextWaitMs())
       if (failure !== null) failures.push(failure)
       target = await this.#reach(this.#pick(tried, route), nextWaitMs, route, tried, failures)
@@ -182,13 +182,13 @@ export class Endpoints {
   }
 
   #retire(target: Target): void {
-    this.#retired.add(target)
-    const close = (): void => {
-      this.#retired.delete(target)
-      target.close()
-    }
+    this.#aside.add(target)
     // No reason for a process to go on.
-    setTimeout(close, RETIRED_MS).unref()
+    setTimeout(() => this.#drop(target), RETIRED_MS).unref()
+  }
+
+  #drop(target: Target): void {
+    if (this.#aside.delete(target)) target.close()
   }
 
   #known(one: Found): Target | undefined {
@@ -204,7 +204,9 @@ export class Endpoints {
   }
 
   async #isReached(found: readonly Found[]): Promise<boolean> {
+    if (this.#isClosed) return false
     const targets = found.map(this.#options.open)
+    for (const target of targets) this.#aside.add(target)
     const ready = targets.map(async target => {
       const failure = await target.ready(this.#options.connectTimeoutMs)
       if (failure !== null) throw notConnected(failure)
@@ -213,14 +215,14 @@ export class Endpoints {
       () => true,
       () => false,
     )
-    for (const target of targets) target.close()
+    for (const target of targets) this.#drop(target)
     return isReached
   }
 
   close(): void {
     this.#isClosed = true
-    for (const endpoint of [...this.#all, ...this.#retired]) endpoint.close()
-    this.#retired.clear()
+    for (const endpoint of [...this.#all, ...this.#aside]) endpoint.close()
+    this.#aside.clear()
   }
 }
 
