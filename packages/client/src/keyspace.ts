@@ -35,6 +35,7 @@ import { Queue, type QueueOptions } from './recipes/queue.js'
 import { instancesOf, type Instance } from './recipes/instances.js'
 import { register, type RegisterOptions, type Registration } from './recipes/service.js'
 import { transact, type Transaction } from './recipes/transact.js'
+import { untilClosed } from './recipes/untilClosed.js'
 import { viewOf, type ViewOptions } from './recipes/view.js'
 import { isReadOnly, TxnBuilder, txnRequest, txnResult, type Txn, type TxnResult } from './txn.js'
 import { Values } from './values.js'
@@ -231,7 +232,7 @@ export class Keyspace {
    * may be skipped.
    */
   leaders(name: Bytes, options: ViewOptions = {}): AsyncGenerator<Entry, void, undefined> {
-    return leadersOf(this, name, options)
+    return untilClosed(this.#channel.closing, leadersOf(this, name, options))
   }
 
   /** Returns a barrier, which blocks callers of `passed` while any client holds it. */
@@ -244,7 +245,7 @@ export class Keyspace {
    * it left off.
    */
   changeStream(name: Bytes, keys: Keys, options: ChangeStreamOptions = {}): ChangeStream {
-    return new ChangeStream(this, name, keys, options)
+    return new ChangeStream(this, name, keys, options, this.#channel.closing)
   }
 
   /** Returns a job queue. Each job is held by one worker at a time. */
@@ -266,7 +267,7 @@ export class Keyspace {
    * connections and from compaction.
    */
   view(keys: Keys, options: ViewOptions = {}): AsyncGenerator<readonly Entry[], void, undefined> {
-    return viewOf(this, keys, options)
+    return untilClosed(this.#channel.closing, viewOf(this, keys, options))
   }
 
   /**
@@ -279,6 +280,6 @@ export class Keyspace {
 
   /** Yields the healthy instances of a service, and the full updated list after every change. */
   instances(service: Bytes, options: ViewOptions = {}): AsyncGenerator<readonly Instance[], void, undefined> {
-    return instancesOf(this, service, options)
+    return untilClosed(this.#channel.closing, instancesOf(this, service, options))
   }
 }

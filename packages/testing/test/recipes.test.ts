@@ -206,3 +206,27 @@ t.test('a lock is released even if the connection is lost during the release', a
     t.equal(await db.count({ prefix: 'l' }), 0)
   })
 })
+
+const LOOPS: Record<string, (db: KvorumClient) => AsyncIterable<unknown>> = {
+  leaders: db => db.namespace('app/').leaders('e'),
+  view: db => db.view({ prefix: 'app/' }),
+  instances: db => db.instances('api'),
+  changeStream: db => db.changeStream('s', { prefix: 'app/' }),
+}
+
+for (const [name, loop] of Object.entries(LOOPS))
+  t.test(`${name} ends without an error wherever it is when its client is closed`, async t => {
+    await simulate(ONE_NODE, async ({ db, connect }) => {
+      await db.namespace('app/').campaign('e', 'me')
+      const begin = (client: KvorumClient): AsyncIterator<unknown> => loop(client)[Symbol.asyncIterator]()
+      const [first, second] = [connect(), connect()]
+      const reading = begin(first).next()
+      await first.close()
+      t.match(await reading, { done: true }, 'before its first item')
+      const items = begin(second)
+      await items.next()
+      await second.close()
+      t.match(await items.next(), { done: true }, 'in the body of the loop')
+      await t.rejects(begin(second).next(), { code: 'ERR_KV_CLOSED' }, 'a closed client begins no loop')
+    })
+  })

@@ -9,6 +9,7 @@ import { checkNames } from '../optionNames.js'
 import type { WatchBatch, WatchEvent } from '../watch.js'
 import { takeLock, type Lock, type LockOptions } from './lock.js'
 import { again, folderOf } from './place.js'
+import { untilClosed } from './untilClosed.js'
 
 export interface ChangeStreamOptions {
   /**
@@ -42,9 +43,10 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   readonly #position: Uint8Array
   readonly #keys: Keys
   readonly #options: ChangeStreamOptions
+  readonly #closing: AbortSignal
 
   /** @internal */
-  constructor(db: Keyspace, name: Bytes, keys: Keys, options: ChangeStreamOptions) {
+  constructor(db: Keyspace, name: Bytes, keys: Keys, options: ChangeStreamOptions, closing: AbortSignal) {
     checkNames('changeStream', options)
     if (options.begin !== undefined) oneOf('begin', BEGINNINGS, options.begin)
     const folder = folderOf('the name of a change stream', name)
@@ -54,6 +56,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     this.#position = concatBytes(folder, utf8('position'))
     this.#keys = keys
     this.#options = options
+    this.#closing = closing
   }
 
   /** Returns the revision up to which all changes are done, or null if no position has been saved yet. */
@@ -78,7 +81,11 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     }
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<ChangeBatch, void, undefined> {
+  [Symbol.asyncIterator](): AsyncGenerator<ChangeBatch, void, undefined> {
+    return untilClosed(this.#closing, this.#read())
+  }
+
+  async *#read(): AsyncGenerator<ChangeBatch, void, undefined> {
     const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
     const { signal, unlink } = linkSignals(this.#options.signal, lock.signal)
     const reading: Reading = { lock, signal, handedOut: 0, marked: 0, done: 0, saving: Promise.resolve() }
@@ -95,10 +102,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
           yield* this.#changes(reading, done + 1)
           return
         } catch (error) {
-          if (!(error instanceof KvorumError)) throw error
-          // Like a watch, the stream ends without an error when its client is closed.
-          if (error === lock.signal.reason && error.code === 'ERR_KV_CLOSED') return
-          if (error.code !== 'ERR_KV_COMPACTED') throw error
+          if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error
           // The keys that are left do not make up for the deletes that are gone.
           if (this.#options.only === 'delete') throw error
           done = null
