@@ -7,6 +7,7 @@ import { invalid } from './error.js'
 import { FreshChannel } from './freshChannel.js'
 import { KeepAlive } from './keepAlive.js'
 import { Keyspace } from './keyspace.js'
+import { follow, unfollow, type Follower } from './linkedSignal.js'
 import {
   alarmOf,
   disarmRequest,
@@ -262,9 +263,9 @@ export class KvorumClient extends Keyspace {
 
   /** The signal may outlive the client, and must not keep it in memory. @internal */
   closeOnAbort(signal: AbortSignal): void {
-    const close = (): void => void this.close()
-    signal.addEventListener('abort', close)
-    this.#transport.closing.addEventListener('abort', () => signal.removeEventListener('abort', close))
+    const follower: Follower = { abort: () => void this.close() }
+    follow(signal, follower)
+    this.#transport.closing.addEventListener('abort', () => unfollow(signal, follower))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

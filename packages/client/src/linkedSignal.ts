@@ -8,8 +8,13 @@ export interface LinkedSignal {
 /** Is told the reason when its source is aborted. */
 export type Follower = Pick<AbortController, 'abort'>
 
+interface Following {
+  readonly followers: Set<Follower>
+  readonly listener: () => void
+}
+
 /** All followers of one source share a listener: Node.js warns about more than ten, and adds each one more slowly. */
-const followersOf = new WeakMap<AbortSignal, Set<Follower>>()
+const followings = new WeakMap<AbortSignal, Following>()
 
 /**
  * Replaces `AbortSignal.any`. In Node.js 20 a source keeps an entry for every signal that was ever derived from it, so
@@ -25,18 +30,24 @@ export function linkSignals(...given: readonly (AbortSignal | undefined)[]): Lin
   return { signal: controller.signal, unlink: () => sources.forEach(source => unfollow(source, controller)) }
 }
 
+/** Followers are told in the order in which they came. One that comes after the abort is not told. */
 export function follow(source: AbortSignal, follower: Follower): void {
-  const followers = followersOf.get(source) ?? new Set()
-  if (followers.size === 0) source.addEventListener('abort', abortFollowers, { once: true })
-  followersOf.set(source, followers.add(follower))
+  const { followers, listener } = followings.get(source) ?? beginFollowing(source)
+  if (followers.size === 0) source.addEventListener('abort', listener, { once: true })
+  followers.add(follower)
 }
 
 export function unfollow(source: AbortSignal, follower: Follower): void {
-  const followers = followersOf.get(source)
-  followers?.delete(follower)
-  if (followers?.size === 0) source.removeEventListener('abort', abortFollowers)
+  const following = followings.get(source)
+  following?.followers.delete(follower)
+  if (following?.followers.size === 0) source.removeEventListener('abort', following.listener)
 }
 
-function abortFollowers(this: AbortSignal): void {
-  for (const follower of followersOf.get(this) ?? []) follower.abort(this.reason)
+function beginFollowing(source: AbortSignal): Following {
+  const followers = new Set<Follower>()
+  // Polyfills do not all call a listener with the signal as `this`.
+  const listener = (): void => followers.forEach(follower => follower.abort(source.reason))
+  const following = { followers, listener }
+  followings.set(source, following)
+  return following
 }

@@ -1,5 +1,6 @@
 import { IdMap } from '@kvorum/model'
 import { closedError, inDoubt, KvorumError } from './error.js'
+import { follow, unfollow, type Follower } from './linkedSignal.js'
 
 /** One call that is under way. */
 export interface PendingCall {
@@ -62,16 +63,16 @@ export class PendingCalls {
         reject(reason as Error)
       }
       const call = new Running(fail)
-      const onSignal =
+      const follower: Follower | null =
         signal === undefined || signal === null
           ? null
-          : (): void => call.abort(call.mayHaveEffect ? inDoubt(signal.reason) : signal.reason)
+          : { abort: (reason: unknown) => call.abort(call.mayHaveEffect ? inDoubt(reason) : reason) }
       const release = (): void => {
         this.#calls.delete(id)
-        if (onSignal !== null) signal!.removeEventListener('abort', onSignal)
+        if (follower !== null) unfollow(signal!, follower)
       }
       this.#calls.set(id, call)
-      if (onSignal !== null) signal!.addEventListener('abort', onSignal)
+      if (follower !== null) follow(signal!, follower)
       task(call).then(value => {
         release()
         resolve(value)

@@ -6,6 +6,7 @@ import { sleep } from './clock.js'
 import { Entry, entryOf } from './entry.js'
 import { KvorumError, type KvorumErrorCode } from './error.js'
 import { requestKeys, type Keys } from './keys.js'
+import { follow, unfollow, type Follower } from './linkedSignal.js'
 import { METHODS } from './method.js'
 import { wholeNumber } from './numbers.js'
 import { openedUnless } from './opening.js'
@@ -161,16 +162,18 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       this.#stop.abort()
       this.#stream?.cancel()
     }
-    for (const each of [signal, closing]) {
-      if (each?.aborted === true) abort()
-      each?.addEventListener('abort', abort, { once: true })
+    const follower: Follower = { abort }
+    const sources = signal ? [signal, closing] : [closing]
+    for (const each of sources) {
+      if (each.aborted) abort()
+      else follow(each, follower)
     }
     try {
       while (!this.#stop.signal.aborted) await this.#connection()
     } catch (error) {
       if (!this.#stop.signal.aborted) ended ??= { cause: error }
     }
-    for (const each of [signal, closing]) each?.removeEventListener('abort', abort)
+    for (const each of sources) unfollow(each, follower)
     this.#tellRefused(ended === null ? watchClosed() : (ended as { cause: unknown }).cause)
     this.#queue.end(ended ?? undefined)
   }

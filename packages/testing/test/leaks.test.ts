@@ -87,3 +87,36 @@ t.test('updates of a registration do not pile up while one is being written', as
     t.equal(entry!.version, 3, 'the registration, the first update, and one write for all others')
   })
 })
+
+t.test('calls, watches and workers share one listener on their signal, which cancels them all', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const stop = new AbortController()
+    const { signal } = stop
+    const waits = [1, 2].flatMap(() => [
+      db.watch('k', { signal }).batches().next(),
+      db.queue('q').take({ signal }),
+    ])
+    await clock.sleep(1_000)
+    const all = Promise.allSettled([...waits, db.get('k', { signal }), db.put('other', 'v', { signal })])
+    t.equal(attachedTo(signal), 1, 'more than ten would print a warning')
+    stop.abort('enough')
+    t.strictSame(await all, Array(6).fill({ status: 'rejected', reason: 'enough' }))
+    t.equal(attachedTo(signal), 0)
+  })
+})
+
+t.test('a signal from a polyfill cancels a call', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const listeners = new Set<() => void>()
+    const signal = {
+      aborted: false,
+      reason: 'enough',
+      addEventListener: (_: string, listener: () => void) => listeners.add(listener),
+      removeEventListener: (_: string, listener: () => void) => listeners.delete(listener),
+    }
+    const read = db.get('k', { signal: signal as unknown as AbortSignal })
+    signal.aborted = true
+    for (const listener of listeners) listener()
+    t.equal(await read.catch((error: unknown) => error), 'enough')
+  })
+})

@@ -6,6 +6,7 @@ import { KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
+import { follow, unfollow, type Follower } from '../linkedSignal.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op, type Comparison, type Txn, type TxnResult } from '../txn.js'
@@ -165,9 +166,9 @@ const isIndeterminate = (error: unknown): boolean => error instanceof KvorumErro
 function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
   if (signal === undefined) return work
   return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason as Error)
-    signal.addEventListener('abort', abort, { once: true })
-    work.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject)
+    const follower: Follower = { abort: reject }
+    follow(signal, follower)
+    work.finally(() => unfollow(signal, follower)).then(resolve, reject)
   })
 }
 
