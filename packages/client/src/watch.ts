@@ -161,6 +161,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       if (signal?.aborted === true && !closing.aborted) ended ??= { cause: signal.reason }
       this.#stop.abort()
       this.#stream?.cancel()
+      // The connection may be waiting for room in the queue, which nobody may ever read again.
+      this.#queue.end(ended ?? undefined)
     }
     const follower: Follower = { abort }
     const sources = signal ? [signal, closing] : [closing]

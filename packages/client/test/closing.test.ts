@@ -1,10 +1,12 @@
-import { once } from 'node:events'
+import { getEventListeners, once } from 'node:events'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connectivityState, credentials } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { connect, KvorumClient, type SrvRecord } from '@kvorum/client'
 import { systemClock } from '#src/clock.js'
 import { Endpoint } from '#src/endpoint.js'
+import { Transport } from '#src/transport.js'
 import { FakeServer, until } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
 
@@ -58,4 +60,21 @@ t.test('a client that is closed while it connects does not ask DNS for other ser
   await db.close()
   await Promise.all([first, second])
   t.equal(resolveSrv.calls.length, lookups)
+})
+
+t.test('a watch that nobody reads lets go of everything when its signal is aborted', async t => {
+  const server = await FakeServer.start(t)
+  const events = [2, 3, 4].map(revision => ({ kv: { key: Buffer.from('k'), mod_revision: revision } }))
+  server.duplex('etcdserverpb.Watch/Watch', stream => stream.write({ header: { revision: 4 }, events }))
+  await using db = await connect({ endpoints: server.endpoint })
+  const streams = t.capture(Transport.prototype, 'stream', Reflect.get(Transport.prototype, 'stream'))
+  const stop = new AbortController()
+  const batches = db.watch('k', { from: 2, queueMax: 1, signal: stop.signal }).batches()
+  await batches.next()
+  await nextTurn()
+  stop.abort(new Error('enough'))
+  const { closing } = streams.calls[0]!.receiver as Transport
+  await until(() => getEventListeners(closing, 'abort').length === 0, 'the client forgets the watch')
+  t.match(await batches.next(), { value: { revision: 3 } }, 'what was buffered is still delivered')
+  await t.rejects(batches.next(), { message: 'enough' })
 })
