@@ -120,3 +120,27 @@ t.test('a signal from a polyfill cancels a call', async t => {
     t.equal(await read.catch((error: unknown) => error), 'enough')
   })
 })
+
+t.test('a queue that is never closed keeps its lease only while it holds a job', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const queue = db.queue('q')
+    for (const name of ['held', 'done', 'released']) await queue.add(name)
+    const before = (await db.leases()).length
+    const held = await queue.take()
+    const done = await db.queue('q').take()
+    await done.done()
+    await (await db.queue('q').take()).release()
+    await clock.sleep(30_000)
+    t.equal((await db.leases()).length, before + 1)
+    await held.done()
+    await clock.sleep(30_000)
+    t.equal((await db.leases()).length, before)
+    t.notOk(held.signal.aborted, 'a finished job has lost nothing')
+    t.equal((await queue.take()).text(), 'released', 'the queue gets a new lease')
+    await db.close()
+    await t.rejects(done.release(), { code: 'ERR_KV_CLOSED' })
+    const sent = t.capture(db, 'txn', () => Promise.reject(new Error('closed')))
+    await clock.sleep(30_000)
+    t.equal(sent().length, 0, 'a release is not retried on a closed client')
+  })
+})

@@ -11,7 +11,8 @@ import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op, type Comparison, type Txn, type TxnResult } from '../txn.js'
 import { nextChange } from './changes.js'
-import { folderOf, leaseFor, untilKnown } from './place.js'
+import { folderOf, untilKnown } from './place.js'
+import { SharedLease, type LeaseUse } from './sharedLease.js'
 
 export interface QueueOptions {
   /** Seconds until other workers can take this client's jobs if it crashes or loses its connection. Default: 10. */
@@ -33,9 +34,8 @@ export class Queue {
   readonly #folder: Uint8Array
   readonly #jobs: Uint8Array
   readonly #taken: Uint8Array
-  readonly #ttl: number
   /** Of all that was taken here. */
-  #lease: Promise<Lease> | null = null
+  readonly #lease: SharedLease
 
   /** @internal */
   constructor(db: Keyspace, name: Bytes, options: QueueOptions) {
@@ -45,7 +45,7 @@ export class Queue {
     this.#folder = folder
     this.#jobs = concatBytes(folder, utf8('jobs/'))
     this.#taken = concatBytes(folder, utf8('taken/'))
-    this.#ttl = wholeNumber('ttl', options.ttl ?? TTL_DEFAULT, 1)
+    this.#lease = new SharedLease(db, wholeNumber('ttl', options.ttl ?? TTL_DEFAULT, 1))
   }
 
   /**
@@ -92,12 +92,8 @@ export class Queue {
   }
 
   /** Releases all unfinished jobs that were taken through this object, and aborts their signals. */
-  async close(): Promise<void> {
-    const held = this.#lease
-    this.#lease = null
-    const lease = await held?.catch(() => null)
-    lease?.abortSignal(new KvorumError('ERR_KV_CLOSED', 'the queue is closed'))
-    await lease?.revoke()
+  close(): Promise<void> {
+    return this.#lease.close(new KvorumError('ERR_KV_CLOSED', 'the queue is closed'))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -106,7 +102,18 @@ export class Queue {
 
   /** Null: somebody else was quicker. */
   async #claim(entry: Entry, signal: AbortSignal | undefined): Promise<Job | null> {
-    const lease = await unlessAborted(this.#currentLease(), signal)
+    const use = this.#lease.use()
+    let job: Job | null = null
+    try {
+      job = await this.#claimWith(use, entry, signal)
+      return job
+    } finally {
+      if (job === null) use.end()
+    }
+  }
+
+  async #claimWith(use: LeaseUse, entry: Entry, signal: AbortSignal | undefined): Promise<Job | null> {
+    const lease = await unlessAborted(use.lease, signal)
     signal?.throwIfAborted()
     const key = concatBytes(this.#taken, entry.key.subarray(this.#jobs.length))
     // Tells whose claim is there when the first answer has got lost.
@@ -125,7 +132,7 @@ export class Queue {
     const [found] = results
     const claim = found?.kind === 'range' ? found.entries[0] : undefined
     if (!succeeded && claim?.text() !== token) return null
-    return new Job(this.#db, entry, { key, token }, lease.signal)
+    return new Job(this.#db, entry, { key, token, end: use.end }, lease.signal)
   }
 
   /** A claim that no Job stands for would hide its job for as long as the lease is renewed. */
@@ -139,26 +146,18 @@ export class Queue {
     const txn = { compares: [compare.value({ key }, '=', token)], success: [op.delete(key)] }
     await untilApplied(this.#db, txn, signal)
   }
-
-  async #currentLease(): Promise<Lease> {
-    const held = this.#lease
-    const known = await held?.catch(() => null)
-    if (known?.signal.aborted === false) return known
-    // Whoever asked at the same time may have a new one already.
-    if (this.#lease === held) this.#lease = leaseFor(this.#db, this.#ttl)
-    return this.#lease ?? this.#currentLease()
-  }
 }
 
-/** Sends a transaction that is safe to repeat until it is answered. Rejects only if the signal is aborted. */
+/** Sends a transaction that is safe to repeat until it is answered or the client is closed. Rejects if the signal is aborted. */
 async function untilApplied(db: Keyspace, txn: Txn, signal: AbortSignal): Promise<void> {
   const { clock } = db
   for (let failures = 1; ; failures++) {
-    const result = await db.txn(txn, { signal }).catch(() => null)
-    if (result !== null) return
+    if (await db.txn(txn, { signal }).then(() => true, isClosed)) return
     await sleep(clock, backoffMs(RETRY_DEFAULT, failures, clock.random()), signal)
   }
 }
+
+const isClosed = (error: unknown): boolean => error instanceof KvorumError && error.code === 'ERR_KV_CLOSED'
 
 const isIndeterminate = (error: unknown): boolean => error instanceof KvorumError && error.indeterminate
 
@@ -176,6 +175,8 @@ function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal | undefi
 interface Claim {
   readonly key: Uint8Array
   readonly token: string
+  /** The claim no longer needs its lease. */
+  readonly end: () => void
 }
 
 /** A job that this client has taken. No other worker can take it until it is released or its lease is lost. */
@@ -212,6 +213,7 @@ export class Job {
       failure: [op.get(this.#key)],
     }
     const { succeeded, results } = await untilKnown(this.#db, txn, options.signal)
+    this.#claim.end()
     const [left] = results
     if (succeeded || left?.kind !== 'range' || left.entries.length === 0) return
     throw new KvorumError('ERR_KV_LOCK_LOST', 'this worker no longer holds the job, so it stays in the queue')
@@ -223,10 +225,11 @@ export class Job {
    */
   async release(): Promise<void> {
     const txn = { compares: [this.#isOurs], success: [op.delete(this.#claim.key)] }
+    this.#claim.end()
     try {
       await untilKnown(this.#db, txn, undefined)
     } catch (error) {
-      // The lease is shared with other jobs and stays alive, so the claim would never expire.
+      // Other jobs may keep the lease alive, and then the claim would never expire.
       untilApplied(this.#db, txn, this.signal).catch(() => undefined)
       throw error
     }

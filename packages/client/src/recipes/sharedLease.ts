@@ -1,0 +1,69 @@
+import { sleep } from '../clock.js'
+import type { KvorumError } from '../error.js'
+import type { Keyspace } from '../keyspace.js'
+import type { Lease } from '../lease.js'
+import { leaseFor } from './place.js'
+
+/** One holder's need for the lease. Ending it twice does no harm. */
+export interface LeaseUse {
+  readonly lease: Promise<Lease>
+  readonly end: () => void
+}
+
+const IDLE_MS = 3_000
+
+/**
+ * One lease for many holders. It is granted when the first one needs it, and left to expire once nobody has needed it for a
+ * while: a program may never close the object that it belongs to.
+ */
+export class SharedLease {
+  readonly #db: Keyspace
+  readonly #ttl: number
+  readonly #uses = new Set<LeaseUse>()
+  #lease: Promise<Lease> | null = null
+  #wasUsed = false
+
+  constructor(db: Keyspace, ttl: number) {
+    this.#db = db
+    this.#ttl = ttl
+  }
+
+  use(): LeaseUse {
+    const use: LeaseUse = { lease: this.#current(), end: () => void this.#uses.delete(use) }
+    this.#uses.add(use)
+    this.#wasUsed = true
+    return use
+  }
+
+  /** Aborts the lease's signal with `reason`, and revokes it. The next use gets a new lease. */
+  async close(reason: KvorumError): Promise<void> {
+    const held = this.#lease
+    this.#lease = null
+    const lease = await held?.catch(() => null)
+    lease?.abortSignal(reason)
+    await lease?.revoke()
+  }
+
+  async #current(): Promise<Lease> {
+    const held = this.#lease
+    const known = await held?.catch(() => null)
+    if (known?.signal.aborted === false) return known
+    // Whoever asked at the same time may have a new one already.
+    if (this.#lease === held) {
+      this.#lease = leaseFor(this.#db, this.#ttl)
+      // Its holders hear of a failed grant or a lost lease themselves.
+      this.#releaseWhenIdle(this.#lease).catch(() => undefined)
+    }
+    return this.#lease ?? this.#current()
+  }
+
+  async #releaseWhenIdle(granted: Promise<Lease>): Promise<void> {
+    const lease = await granted
+    do {
+      this.#wasUsed = this.#uses.size > 0
+      await sleep(this.#db.clock, IDLE_MS, lease.signal)
+    } while (this.#wasUsed)
+    if (this.#lease === granted) this.#lease = null
+    lease.release()
+  }
+}
