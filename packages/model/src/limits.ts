@@ -26,6 +26,11 @@ export const LIMITS = {
    */
   answerPageBytes: 2 * MiB,
   answerPagePairs: 1_024,
+  /**
+   * A page ends with the first shard that has keys, so only this many shards are asked for it at first. If every page asked all
+   * that follow, reading a range would take the square of its shards.
+   */
+  pageShardsMax: 8,
   /** Pages of such answers that are read at a time, whoever asked: who asks for one key waits behind no more. */
   answerPagesAtOnceMax: 4,
   /**

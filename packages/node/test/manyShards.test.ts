@@ -1,5 +1,15 @@
 import t from 'tap'
-import { groupId, LEVEL, META_GROUP, nodeId, toKeyString, utf8, type ClientRequest } from '@kvorum/model'
+import {
+  groupId,
+  LEVEL,
+  META_GROUP,
+  nodeId,
+  rangeOp,
+  successor,
+  toKeyString,
+  utf8,
+  type ClientRequest,
+} from '@kvorum/model'
 import { joinAnswer } from '@kvorum/node'
 import {
   decodeMetaRow,
@@ -13,7 +23,8 @@ import {
 } from '@kvorum/placement'
 import { metaOf } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
-import { put, reply } from './requests.js'
+import { ALL, put, reply } from './requests.js'
+import { puts, revisionOf } from './threeShards.js'
 
 /** What a turn does must not grow with the square of the shards, nor with the shards for each request or entry. */
 
@@ -188,3 +199,39 @@ t.test('the duties visit a shard at rest only with its share, and at once when i
     'a member that stops hands all of them over',
   )
 })
+
+/** Reads all keys page by page, as the edge does, with a write before each page. */
+function scan(cluster: MiniCluster, node: MiniNode, serializable: boolean): string[] {
+  const found: string[] = []
+  for (let start = ALL.start, revision = 0; ;) {
+    reply(cluster.ask(node, put('a', 'v')))
+    const op = rangeOp({ start, end: null }, { revision })
+    const result = cluster.ask(node, { kind: 'read', op, serializable, pageBytes: 1_000 })
+    const answer = reply(result)
+    if (answer.kind !== 'op' || answer.op.kind !== 'range') throw new Error('not a range')
+    const { kvs, more } = answer.op
+    found.push(...kvs.map(kv => toKeyString(kv.key)))
+    if (!more) return found
+    start = successor(kvs.at(-1)!.key)
+    revision ||= revisionOf(result)
+  }
+}
+
+const readRounds = ({ nodes }: MiniCluster): number =>
+  nodes.reduce((sum, { state }) => sum + state.counters.readRounds, 0)
+
+for (const [kind, serializable, options, roundsMax] of [
+  ['serializable', true, {}, 150],
+  ['linearizable', false, {}, 400],
+  ['partly remote', true, { replicas: 2 }, 400],
+] as const)
+  t.test(`a page of a ${kind} range does not ask all the shards behind it`, async t => {
+    const cluster = clusterOf(50, options)
+    const node = cluster.nodes[0]!
+    // With a run of empty shards, and more at the end.
+    const keys = Array.from({ length: 44 }, (_, i) => key(i)).filter((_, i) => i < 30 || i > 40)
+    reply(cluster.ask(node, puts(...keys)))
+    const before = readRounds(cluster)
+    t.same(scan(cluster, node, serializable), ['a', ...keys])
+    t.ok(readRounds(cluster) - before < roundsMax, `${readRounds(cluster) - before} rounds`)
+  })

@@ -14,7 +14,7 @@ import { noteOracleTerm } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { readAtOneRevision, readStanding, resolveAndRead } from './oracleReads.js'
 import { mayShare, readTogether, type KeyRead } from './readsOfShard.js'
-import { askPromise, replicasFor, resolvedAt } from './resolution.js'
+import { askPromise, replicasFor, resolvedAt, revisionNeeded } from './resolution.js'
 import type { StandsAt } from './standing.js'
 
 /**
@@ -85,7 +85,7 @@ function readAll(turn: Turn, calls: readonly Call[], current: Current): void {
     if (call.done || call.request.kind !== 'read') continue
     const ranges = rangesOf(call.request.op)
     const groups = replicasFor(turn.state, ranges)
-    const indices = knownIndices(turn, groups, current)
+    const indices = knownIndices(turn, groups, revisionNeeded(call.request.op, current.at.revision), current)
     const [group, key] = [groups[0], ranges.length === 1 && isPoint(ranges[0]!) ? ranges[0] : undefined]
     if (indices !== null) readStanding(turn, call, current.at, indices, 0)
     else if (group === undefined || key === undefined || !mayShare(group, key))
@@ -100,12 +100,13 @@ function readAll(turn: Turn, calls: readonly Call[], current: Current): void {
 function knownIndices(
   turn: Turn,
   groups: readonly Group[],
+  needed: Revision,
   { at, meta, isSteady }: Current,
 ): Map<GroupId, Index> | null {
   if (meta === null || groups.length === 0) return null
   const indices = new Map<GroupId, Index>()
   for (const group of groups) {
-    const index = resolvedAt(group, at.revision)
+    const index = resolvedAt(group, needed)
     if (index !== null && hasAllOf(group, meta)) indices.set(group.id, index)
     // The read does not wait for that: the locks of other keys may hold it up.
     else if (index === null && isSteady) askPromise(turn, group, at.revision, null)

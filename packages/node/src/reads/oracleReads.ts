@@ -61,14 +61,29 @@ export function readAtOneRevision(turn: Turn, call: Call): void {
     }
     const { revision, term } = result.value.header
     noteOracleTerm(later.state, term)
-    resolveAndRead(later, call, { revision, term })
+    resolveAndRead(later, call, { revision, term }, Infinity)
   })
 }
 
-/** The same from a revision that the oracle has named since the read arrived. */
-export function resolveAndRead(turn: Turn, call: Call, { revision, term }: StandsAt): void {
+/**
+ * The same from a revision that the oracle has named since the read arrived. Only the first `shardsMax` shards are asked: a read
+ * that gets beyond them begins anew, with all.
+ */
+export function resolveAndRead(
+  turn: Turn,
+  call: Call,
+  { revision, term }: StandsAt,
+  shardsMax: number = shardsAtFirst(call),
+): void {
   const indices = new Map<GroupId, Index>()
-  resolve(turn, { call, revision, term, indices, ageMs: 0, anew: false }, indices)
+  resolve(turn, { call, revision, term, indices, ageMs: 0, anew: false }, indices, shardsMax)
+}
+
+function shardsAtFirst({ request }: Call): number {
+  const { op, pageBytes, countsAll } = request as ReadRequest
+  return op.kind === 'range' && pageBytes !== undefined && countsAll !== true
+    ? LIMITS.pageShardsMax
+    : Infinity
 }
 
 /** The same at a revision at which the shards that it touches are known to stand. */
@@ -84,7 +99,7 @@ export function readStanding(
 
 const requestOf = ({ call }: ReadAt): ReadRequest => call.request as ReadRequest
 
-function resolve(turn: Turn, read: ReadAt, indices: Map<GroupId, Index>): void {
+function resolve(turn: Turn, read: ReadAt, indices: Map<GroupId, Index>, shardsMax: number): void {
   const { call } = read
   const { op } = requestOf(read)
   const parts = routeRanges(turn.state.shards, rangesOf(op))
@@ -92,7 +107,7 @@ function resolve(turn: Turn, read: ReadAt, indices: Map<GroupId, Index>): void {
   // An empty range touches no shard; one of them says whether the revision can be read.
   const asked =
     parts.length > 0 || first === undefined
-      ? parts
+      ? parts.slice(0, shardsMax)
       : [{ shard: first, ranges: [pointRange(first.range.start)] }]
   for (const { shard, ranges } of asked) {
     const { group } = shard
@@ -163,7 +178,7 @@ function readPart(
 ): void {
   const index = read.indices.get(group)
   if (index === undefined) {
-    // The map has changed since the shards were asked.
+    // The map has changed since the shards were asked, or a page has found the first ones empty.
     begunAnew(turn, read, null)
     return
   }

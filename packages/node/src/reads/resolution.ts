@@ -4,7 +4,9 @@ import {
   type ClientResult,
   type Index,
   type KeyRange,
+  type RangeOp,
   type Revision,
+  type TxnOp,
 } from '@kvorum/model'
 import { resolvedByLog, routeRanges } from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
@@ -33,6 +35,10 @@ export function replicasFor({ shards, groups }: NodeState, ranges: readonly KeyR
   }
   return found
 }
+
+/** How far shards must be resolved for a read whose header says `revision`. Later writes cannot change a range of the past. */
+export const revisionNeeded = (op: RangeOp | TxnOp, revision: Revision): Revision =>
+  op.kind === 'range' && op.revision > 0 ? Math.min(op.revision, revision) : revision
 
 /** The index at which everything up to the revision is applied; null: not known. */
 export function resolvedAt({ machine, reads }: Group, revision: Revision): Index | null {

@@ -5,7 +5,7 @@ import { metaOf } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
 import { revisionOf } from './agedReads.js'
 import { readAtOneRevision, readStanding } from './oracleReads.js'
-import { askPromise, replicasFor, resolvedAt } from './resolution.js'
+import { askPromise, replicasFor, resolvedAt, revisionNeeded } from './resolution.js'
 
 /**
  * Serializable reads where the oracle gives revisions. They are read from this node's replicas at the least revision that shows all
@@ -15,6 +15,8 @@ import { askPromise, replicasFor, resolvedAt } from './resolution.js'
 interface Read {
   readonly call: Call
   readonly revision: Revision
+  /** How far its shards must be resolved. */
+  readonly needed: Revision
   readonly shards: number
   /** Of the shards that are resolved. Null: it is read as a linearizable one instead. */
   indices: Map<GroupId, Index> | null
@@ -31,17 +33,18 @@ export function answersSerializably(turn: Turn, call: Call): boolean {
   for (const { machine } of groups)
     revision = Math.max(revision, machine.shard!.revision, machine.shard!.compactRevision)
   if (groups.length === 0 || revisionOf(request.op) > revision) return false
-  const read: Read = { call, revision, shards: groups.length, indices: new Map() }
+  const needed = revisionNeeded(request.op, revision)
+  const read: Read = { call, revision, needed, shards: groups.length, indices: new Map() }
   for (const group of groups) resolve(turn, group, read)
   return true
 }
 
 function resolve(turn: Turn, group: Group, read: Read): void {
-  const { call, revision, indices } = read
+  const { call, revision, needed, indices } = read
   if (indices === null || call.done) return
-  const index = resolvedAt(group, revision)
+  const index = resolvedAt(group, needed)
   if (index === null)
-    askPromise(turn, group, revision, (later, isPromised) => {
+    askPromise(turn, group, needed, (later, isPromised) => {
       if (isPromised) resolve(later, group, read)
       else giveUp(later, read)
     })
