@@ -4,6 +4,7 @@ import {
   LEVEL,
   META_GROUP,
   nodeId,
+  pointRange,
   rangeOp,
   successor,
   toKeyString,
@@ -25,6 +26,7 @@ import { metaOf } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { ALL, put, reply } from './requests.js'
 import { puts, revisionOf } from './threeShards.js'
+import { seen, watch } from './watching.js'
 
 /** What a turn does must not grow with the square of the shards, nor with the shards for each request or entry. */
 
@@ -235,3 +237,14 @@ for (const [kind, serializable, options, roundsMax] of [
     t.same(scan(cluster, node, serializable), ['a', ...keys])
     t.ok(readRounds(cluster) - before < roundsMax, `${readRounds(cluster) - before} rounds`)
   })
+
+t.test('a watch does not make every turn look at the hubs of all shards', async t => {
+  const cluster = clusterOf(20)
+  const node = cluster.nodes[0]!
+  watch(node, 1, { range: pointRange(utf8(key(0))) })
+  cluster.run(HEARTBEAT)
+  const looks = readsOf(node.state.hub.shards.get(groupId(10))!, 'catchingUp')
+  reply(cluster.ask(node, put(key(0), 'v')))
+  cluster.until(() => seen(node, 1).length === 1)
+  t.equal(looks(), 0)
+})

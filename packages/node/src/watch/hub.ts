@@ -40,6 +40,8 @@ export interface Hub {
   readonly notified: Set<Watcher>
   /** Of every shard whose state is loaded here; watchers are in it in dense mode. */
   readonly shards: Map<GroupId, ShardHub>
+  /** Those of them that may have watchers. A turn looks at no others. */
+  readonly watched: Set<GroupId>
   /** Of shards whose revisions the oracle gives, by the numbers of their groups. */
   readonly merged: Map<string, ShardHub>
   /** What has happened to shards in oracle mode since the merged hubs were told. */
@@ -142,6 +144,7 @@ export const createHub = (): Hub => ({
   unanswered: new Set(),
   notified: new Set(),
   shards: new Map(),
+  watched: new Set(),
   merged: new Map(),
   news: new Map(),
   stranded: [],

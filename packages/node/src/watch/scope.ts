@@ -23,10 +23,15 @@ export function hubFor(turn: Turn, ids: readonly GroupId[]): ShardHub | null {
   if (!ids.every(id => hub.shards.has(id))) return null
   const shards = ids.map(id => groups.get(id)).filter(group => group !== undefined)
   const isMerged = shards.map(isOracleMode)
-  if (isMerged.every(merged => !merged)) return ids.length === 1 ? hub.shards.get(ids[0]!)! : null
+  if (isMerged.every(merged => !merged)) return ids.length === 1 ? denseHub(turn, ids[0]!) : null
   const areThere = shards.every(group => shardOfGroup(group) !== null && !group.machine.installing)
   // While shards leave dense mode there are not several of them yet.
   return areThere && isMerged.every(merged => merged) ? mergedHub(turn, ids) : null
+}
+
+function denseHub({ state }: Turn, id: GroupId): ShardHub {
+  state.hub.watched.add(id)
+  return state.hub.shards.get(id)!
 }
 
 /** The hub of these shards, all of them in oracle mode and loaded here. */

@@ -220,11 +220,11 @@ function cancelWatcher(turn: Turn, stream: Stream, watchId: number, reason: stri
 
 /** Feeds those who are behind, and answers who asked how far they are. Called once a turn. */
 export function driveWatchers(turn: Turn): void {
-  const { streams, unanswered, shards, merged, stranded, remote } = turn.state.hub
+  const { unanswered, watched, merged, stranded, remote } = turn.state.hub
   const asking = unanswered.size === 0 ? [] : [...unanswered].sort((a, b) => a.id - b.id)
   for (const stream of asking) if (stream.waiting.length > 0) createWaiting(turn, stream)
   if (merged.size > 0 || stranded.length > 0 || remote.shards.size > 0) driveMerged(turn)
-  if (streams.size > 0) for (const hub of shards.values()) feedBehind(turn, hub)
+  if (watched.size > 0) feedDense(turn)
   for (const hub of merged.values()) feedBehind(turn, hub)
   for (const hub of remote.hubs.values()) feedBehind(turn, hub)
   for (const stream of asking) {
@@ -232,6 +232,15 @@ export function driveWatchers(turn: Turn): void {
     if (stream.waiting.length > 0 || stream.parked.size > 0) continue
     if (stream.progressAsked) answerProgress(turn, stream)
     if (!stream.progressAsked) unanswered.delete(stream)
+  }
+}
+
+function feedDense(turn: Turn): void {
+  const { watched, shards } = turn.state.hub
+  for (const id of watched) {
+    const hub = shards.get(id)
+    if (hub === undefined || isUnused(hub)) watched.delete(id)
+    else feedBehind(turn, hub)
   }
 }
 
