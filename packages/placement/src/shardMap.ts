@@ -90,11 +90,28 @@ export interface RoutePart {
   readonly ranges: readonly KeyRange[]
 }
 
+/** The shards that own keys of the range, in key order. */
+export function shardsIn(map: ShardMap, range: KeyRange): readonly ShardDescriptor[] {
+  const { shards } = map
+  if (shards.length === 0 || isEmptyRange(range)) return []
+  const last = range.end === null ? shards.length - 1 : indexAt(map, range.end)
+  const endsBefore = compareEnds(shards[last]!.range.start, range.end) === 0
+  return shards.slice(indexAt(map, range.start), endsBefore ? last : last + 1)
+}
+
+/** Only the first and the last shard can have keys outside the range. */
+function routeRange(map: ShardMap, range: KeyRange): RoutePart[] {
+  return shardsIn(map, range).map((shard, at, { length }) => ({
+    shard,
+    ranges: [at === 0 || at === length - 1 ? intersectRanges(range, shard.range) : shard.range],
+  }))
+}
+
 /** Cuts ranges at the shards' borders. Parts come in key order; an empty list of ranges touches no shard. */
 export function routeRanges(map: ShardMap, ranges: readonly KeyRange[]): RoutePart[] {
   const [only] = ranges
-  if (ranges.length === 1 && isPoint(only!) && map.shards.length > 0)
-    return [{ shard: shardOf(map, only!.start), ranges }]
+  if (ranges.length === 1 && map.shards.length > 0)
+    return isPoint(only!) ? [{ shard: shardOf(map, only!.start), ranges }] : routeRange(map, only!)
   const touched = new Map<number, KeyRange[]>()
   for (const range of ranges) {
     for (let at = indexAt(map, range.start); at < map.shards.length; at++) {

@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import {
@@ -17,6 +18,7 @@ import {
   rangesBetween,
   routeRanges,
   shardOf,
+  shardsIn,
   type ShardDescriptor,
   type ShardMap,
 } from '@kvorum/placement'
@@ -152,4 +154,20 @@ t.test('routeRanges: every key of the request in the part of its owner, and noth
     [2, 2],
     'ranges keep their number and order within a part',
   )
+})
+
+t.test('one range is routed as it is among others', async t => {
+  const none = { start: utf8('b'), end: utf8('a') }
+  check(
+    fc.property(map, range, (map, { start, end }) => {
+      const range = { start, end }
+      const parts = routeRanges(map, [range, none])
+      deepStrictEqual(routeRanges(map, [range]), parts)
+      deepStrictEqual(
+        shardsIn(map, range),
+        parts.map(part => part.shard),
+      )
+    }),
+  )
+  t.pass()
 })

@@ -1,5 +1,5 @@
 import { rangeCovers, type GroupId, type KeyRange } from '@kvorum/model'
-import { descriptorOf, routeRanges, type ShardMap } from '@kvorum/placement'
+import { descriptorOf, shardsIn, type ShardMap } from '@kvorum/placement'
 import { isUnchecked } from '../state/checking.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import type { Group, Turn } from '../state/state.js'
@@ -12,8 +12,8 @@ import { isRemote, remoteHub } from './remoteHub.js'
 
 /** The shards of the range, in the order of their keys; of no keys at all: the first one. */
 export function groupsFor({ state }: Turn, range: KeyRange): readonly GroupId[] {
-  const parts = routeRanges(state.shards, [range])
-  return parts.length > 0 ? parts.map(({ shard }) => shard.group) : [state.shards.shards[0]!.group]
+  const shards = shardsIn(state.shards, range)
+  return shards.length > 0 ? shards.map(({ group }) => group) : [state.shards.shards[0]!.group]
 }
 
 /** Null: no watch of these shards is possible here. */
