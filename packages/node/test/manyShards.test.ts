@@ -248,3 +248,23 @@ t.test('a watch does not make every turn look at the hubs of all shards', async 
   cluster.until(() => seen(node, 1).length === 1)
   t.equal(looks(), 0)
 })
+
+for (const replicas of [3, 2])
+  t.test(`turns for other keys do not go through the shards of a watch (${replicas} replicas)`, async t => {
+    const cluster = clusterOf(20, { replicas })
+    const node = cluster.nodes[0]!
+    watch(node, 1, { range: { start: utf8(key(5)), end: null } })
+    cluster.run(3 * HEARTBEAT)
+    const [hub] = [...node.state.hub.merged.values(), ...node.state.hub.remote.hubs.values()]
+    const looks = readsOf(hub!.merging!.watch.streams[3]!, 'events')
+    const { turns } = node
+    for (let ms = 0; ms < 4 * HEARTBEAT; ms++) {
+      node.request(put(key(0), 'v'))
+      cluster.run(1)
+    }
+    t.equal(node.turns - turns, 4 * HEARTBEAT)
+    t.ok(looks() <= 5, `${looks()} looks`)
+    const revision = revisionOf(cluster.ask(node, put(key(9), 'v')))
+    cluster.until(() => seen(node, 1).length > 0)
+    t.same(seen(node, 1), [`${revision} ${key(9)}=v`])
+  })

@@ -50,6 +50,8 @@ export interface Hub {
   readonly remote: RemoteWatches
   /** Hubs whose watchers have to find another; they are all behind. */
   stranded: ShardHub[]
+  /** When all hubs that are asleep are looked at again. */
+  wakeAt: Millis
 }
 
 /**
@@ -148,7 +150,8 @@ export const createHub = (): Hub => ({
   merged: new Map(),
   news: new Map(),
   stranded: [],
-  remote: { shards: new Map(), hubs: new Map(), looks: 0, hasNews: false },
+  wakeAt: 0,
+  remote: { shards: new Map(), hubs: new Map(), looks: 0, hasNews: false, heard: new Set() },
   asking: { resolving: new Set(), again: new Map(), current: null },
 })
 

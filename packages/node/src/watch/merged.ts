@@ -9,8 +9,8 @@ import { isOracleMode, leaveDense, nameOf } from './leaveDense.js'
 import { advanceMerging, loseEvents, splitMerging, takeMerged, type Merging } from './merging.js'
 import type { ShardNews } from './news.js'
 import { publishLost, publishTo } from './publish.js'
-import { driveRemote, isRemote, outdatedRemotes } from './remoteHub.js'
-import { isResting } from './resting.js'
+import { driveRemote, forgetRemotes, isRemote, outdatedRemotes } from './remoteHub.js'
+import { fallsAsleep, isAsleep, wakeHubs } from './resting.js'
 import { placeStranded, strand } from './stranded.js'
 
 /**
@@ -60,9 +60,10 @@ export function splitMerged(
 /** Tells the hubs what is new, their watchers what may be told, and asks for more. Called once a turn. */
 export function driveMerged(turn: Turn): void {
   const { hub } = turn.state
+  const areAllAwake = wakeHubs(turn)
   const busy: ShardHub[] = []
   for (const [name, one] of hub.merged) {
-    if (isResting(turn.state, one)) continue
+    if (isAsleep(turn.state, one) || fallsAsleep(turn.state, one)) continue
     if (isUnused(one)) hub.merged.delete(name)
     else if (!one.groups.every(id => turn.state.groups.has(id)) || isRemote(turn, one.groups))
       strand(turn, name, one)
@@ -76,6 +77,7 @@ export function driveMerged(turn: Turn): void {
   tellHubs(turn, hubs, new Map())
   askLeaders(turn, hubs)
   driveRemote(turn)
+  if (areAllAwake) forgetRemotes(turn)
 }
 
 /** `hubs` must include all that have news: the news are dropped afterwards. */

@@ -26,6 +26,8 @@ export interface Merging {
   wanted: Revision
   /** Of the watchers that want to be told now and then: what the oracle said they could be told. */
   progress: 'none' | 'asked' | Revision
+  /** What it was when a turn last found nothing to do for it (resting.ts); null: the next turn is to look. */
+  rested: Pick<Merging, 'watch' | 'wanted'> | null
 }
 
 /**
@@ -42,6 +44,7 @@ export const createMerging = (
   lostUpTo: seen,
   wanted: seen,
   progress: 'none',
+  rested: null,
 })
 
 /** Holds what was applied, up to `bytesMax`, and notes what was promised. */

@@ -16,7 +16,7 @@ import { publishLost, publishTo } from './publish.js'
 import { createRecent } from './recent.js'
 import { readRemote } from './remoteHistory.js'
 import { follow, isOnMap, look, remoteShard, resolve, type RemoteShard } from './remoteShards.js'
-import { isResting } from './resting.js'
+import { fallsAsleep, isAsleep } from './resting.js'
 
 /**
  * Hubs of shards that not all have a replica here. They are clients of the shards' leaders, also of those whose shards
@@ -116,9 +116,11 @@ export const heardOf = ({ shards }: RemoteReading): Revision =>
 
 /** Hubs whose watchers have to find another: the map has changed, or all their shards are here now. */
 export function outdatedRemotes(turn: Turn): [string, ShardHub][] {
-  return [...turn.state.hub.remote.hubs].filter(
-    ([, hub]) => !isCurrent(turn, hub) || !isRemote(turn, hub.groups),
-  )
+  const outdated: [string, ShardHub][] = []
+  for (const [name, hub] of turn.state.hub.remote.hubs)
+    if (!isAsleep(turn.state, hub) && !(isCurrent(turn, hub) && isRemote(turn, hub.groups)))
+      outdated.push([name, hub])
+  return outdated
 }
 
 /** Tells the hubs what was heard, reads what may be told, and asks for more. Called once a turn. */
@@ -127,8 +129,9 @@ export function driveRemote(turn: Turn): void {
   remote.hasNews = false
   const wants = new Map<RemoteShard, Revision>()
   for (const [name, hub] of remote.hubs) {
+    if (isAsleep(turn.state, hub)) continue
     if (isUnused(hub)) remote.hubs.delete(name)
-    else if (hub.remote !== null && isResting(turn.state, hub))
+    else if (hub.remote !== null && fallsAsleep(turn.state, hub))
       for (const shard of hub.remote.shards) shard.usedAt = turn.now
     else if (hub.merging !== null && hub.remote !== null) {
       advance(turn, hub, hub.merging)
@@ -138,13 +141,18 @@ export function driveRemote(turn: Turn): void {
         wants.set(shard, Math.max(wanted.get(shard.group) ?? 0, wants.get(shard) ?? 0))
     }
   }
+  remote.heard.clear()
   for (const [shard, wanted] of wants) {
     shard.usedAt = turn.now
     follow(turn, shard)
     if (wanted > 0) resolve(turn, shard, wanted)
   }
-  for (const shard of remote.shards.values())
-    if (turn.now - shard.usedAt > FORGOTTEN_AFTER_MS) remote.shards.delete(shard.group)
+}
+
+/** To be called when all hubs have been driven: one that is asleep does not mark its shards as used. */
+export function forgetRemotes({ state, now }: Turn): void {
+  const { shards } = state.hub.remote
+  for (const shard of shards.values()) if (now - shard.usedAt > FORGOTTEN_AFTER_MS) shards.delete(shard.group)
 }
 
 const FORGOTTEN_AFTER_MS = 10_000

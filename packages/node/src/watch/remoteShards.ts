@@ -28,6 +28,8 @@ export interface RemoteWatches {
   looks: number
   /** Something was said since the hubs were told. */
   hasNews: boolean
+  /** The shards that have answered, or failed to, since then. */
+  readonly heard: Set<GroupId>
 }
 
 /** Of one shard, with the range that it had when it was asked. With another one it is another record. */
@@ -137,6 +139,7 @@ function ask(
   askOwn(turn, request, (later, result) => {
     shard.asking.delete(question)
     later.state.hub.remote.hasNews = true
+    later.state.hub.remote.heard.add(shard.group)
     if (result.ok) answered(later, decodeReply(result.value.body), result.value.header.revision)
     else {
       shard.again = later.now + later.state.options.heartbeatMs
