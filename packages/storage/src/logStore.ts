@@ -6,7 +6,7 @@ import type { LogIdentity } from './log/format.js'
 import { planBatch, planCover } from './log/plan.js'
 import type { LogBatch } from './log/plan.js'
 import { closeSegment, planDelete, planMove, planPurge, planRewrite, releaseTo } from './log/purge.js'
-import type { PurgeStep } from './log/purge.js'
+import type { PurgeStep, ReadEntries, Stretch } from './log/purge.js'
 import { decodeEntries, locate } from './log/read.js'
 import type { DecodedEntries, Located } from './log/read.js'
 import { recoverAsync } from './log/recover.js'
@@ -100,11 +100,21 @@ export class LogStore {
         if (written === 'noSpace') return { written, damaged: null }
         continue
       }
-      const read = await this.readEntries(step.group, step.from, step.to, Number.POSITIVE_INFINITY)
-      if (!read.ok) return { written: 'written', damaged: step.group }
-      const written = await this.#write(() => planMove(this.#log, step.group, read.entries))
-      if (written === 'noSpace') return { written, damaged: null }
+      const moved = await this.#move(step.stretches)
+      if (moved.written === 'noSpace' || moved.damaged !== null) return moved
     }
+  }
+
+  /** Those before a damaged one are moved all the same, or every later purge would read them again. */
+  async #move(stretches: readonly Stretch[]): Promise<Purged> {
+    const read: ReadEntries[] = []
+    for (const { group, from, to } of stretches) {
+      const found = await this.readEntries(group, from, to, Number.POSITIVE_INFINITY)
+      if (!found.ok) break
+      read.push({ group, entries: found.entries })
+    }
+    const written = await this.#write(() => planMove(this.#log, read))
+    return { written, damaged: stretches[read.length]?.group ?? null }
   }
 
   /** Durable entries `from` to `to`, both included; at most `bytesMax` bytes of them, one at least. */

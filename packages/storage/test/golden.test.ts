@@ -70,7 +70,7 @@ function life(): { before: MemoryDisk; after: MemoryDisk } {
   releaseTo(log, G2, 503)
   const entries = readGroup(disk, log, G1, 1, 3)
   if (typeof entries === 'string') throw new Error(entries)
-  carryOut(disk, log, planMove(log, G1, entries))
+  carryOut(disk, log, planMove(log, [{ group: G1, entries }]))
   const step = planPurge(log)
   if (step?.kind !== 'delete') throw new Error('nothing to purge')
   carryOut(disk, log, planDelete(log, step.below))
@@ -85,7 +85,7 @@ function encrypted(): MemoryDisk {
   carryOut(disk, plain, planBatch(plain, batchOf(G1, { entries: entriesFrom(1, 2, 1) })))
   const { log } = reopen(disk, { ...OPTIONS, cipher: newCipher() })
   carryOut(disk, log, planBatch(log, batchOf(G1, { entries: entriesFrom(3, 2, 2) })))
-  carryOut(disk, log, planMove(log, G1, entriesFrom(1, 2, 1)))
+  carryOut(disk, log, planMove(log, [{ group: G1, entries: entriesFrom(1, 2, 1) }]))
   carryOut(disk, log, planCover(log))
   return disk
 }

@@ -261,7 +261,7 @@ t.test('purge: what a lagging group needs moves forward', async t => {
   }
   const segments = log.segments.length
   const before = viewOf(disk, log)
-  t.match(planPurge(log), { kind: 'move', group: G2, from: 1 })
+  t.match(planPurge(log), { kind: 'move', stretches: [{ group: G2, from: 1 }] })
   t.ok(purgeAll(disk, log) >= 3, 'moved in several steps, then deleted')
   t.ok(segments > 5 && log.segments.length <= 4, `${segments} segments, then ${log.segments.length}`)
   t.same(viewOf(disk, log), before)
@@ -301,13 +301,13 @@ t.test('purge: entries that were replaced while they were read are not moved', a
   const stale = readGroup(disk, log, G2, 1, 3) as Entry[]
   carryOut(disk, log, planBatch(log, batchOf(G2, { entries: entriesFrom(2, 3, 2) })))
   const before = viewOf(disk, log)
-  carryOut(disk, log, planMove(log, G2, stale))
+  carryOut(disk, log, planMove(log, [{ group: G2, entries: stale }]))
   t.same(viewOf(disk, log), before)
   t.same(viewOf(disk, reopen(disk).log), before)
   releaseTo(log, G2, 4)
-  t.equal(planMove(log, G2, stale), null)
-  t.equal(planMove(log, groupId(9), stale), null)
-  t.equal(planMove(log, G2, []), null)
+  t.equal(planMove(log, [{ group: G2, entries: stale }]), null)
+  t.equal(planMove(log, [{ group: groupId(9), entries: stale }]), null)
+  t.equal(planMove(log, [{ group: G2, entries: [] }]), null)
 })
 
 t.test('purge: a base that was planned before a later release does not bring entries back', async t => {

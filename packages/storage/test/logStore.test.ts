@@ -2,10 +2,22 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { clusterId } from '@kvorum/model'
-import { createStore, FileDisk, MemoryDisk, openLog, segmentName } from '@kvorum/storage'
+import { clusterId, groupId } from '@kvorum/model'
+import { createStore, FileDisk, MemoryDisk, openLog, planPurge, segmentName } from '@kvorum/storage'
 import type { Disk, LogStore } from '@kvorum/storage'
-import { batchOf, describe, entriesFrom, G1, G2, hard, IDENTITY, newCipher, OPTIONS, persist } from './rig.js'
+import {
+  batchOf,
+  describe,
+  entriesFrom,
+  G1,
+  G2,
+  hard,
+  IDENTITY,
+  newCipher,
+  OPTIONS,
+  persist,
+  reopen,
+} from './rig.js'
 
 const directories: string[] = []
 t.teardown(() => directories.forEach(directory => rmSync(directory, { recursive: true, force: true })))
@@ -206,4 +218,46 @@ t.test('a new directory without room starts without a reserve', async t => {
   const store = await open(disk)
   t.notOk(store.log.reserve)
   t.equal(await store.append(batchOf(G1, { hardState: hard(1, 1, 0) })), 'written')
+})
+
+const TAILS = Array.from({ length: 100 }, (_, at) => groupId(at + 10))
+
+/** Many groups with one entry each in the first segment, which nothing else needs. */
+async function withTails(disk: MemoryDisk, moveBytesMax: number): Promise<LogStore> {
+  const store = await createStore(disk, IDENTITY, { ...OPTIONS, segmentBytes: 64 * 1024, moveBytesMax })
+  const tail = { entries: entriesFrom(1, 1, 3), hardState: hard(3, 2, 0) }
+  await store.append({ groups: TAILS.map(group => persist(group, tail)) })
+  for (let i = 1; i <= 4; i++) await store.append(batchOf(G1, { entries: entriesFrom(i, 1, 1, 60_000) }))
+  store.releaseTo(G1, 4)
+  return store
+}
+
+t.test('a purge moves the last entries of many groups in one write', async t => {
+  const disk = new MemoryDisk()
+  const store = await withTails(disk, 1e6)
+  const runs = t.capture(disk, 'run', disk.run.bind(disk))
+  t.same(await store.purge(), { written: 'written', damaged: null })
+  t.equal(runs().length, 2, 'one to move, one to delete')
+  t.ok(store.log.segments.length <= 2)
+  const kept = reopen(disk).groups.filter(({ group }) => group !== G1)
+  t.same(
+    kept.map(({ hardState, entries, corrupt }) => [hardState, entries.map(describe), corrupt]),
+    TAILS.map(() => [hard(3, 2, 0), entriesFrom(1, 1, 3).map(describe), null]),
+  )
+})
+
+t.test('the limit of a move is for all groups together', async t => {
+  const store = await withTails(new MemoryDisk(), 1000)
+  const step = planPurge(store.log)
+  const rowBytes = store.log.groups.get(TAILS[0]!)!.rows.length[0]!
+  t.equal(step?.kind === 'move' && step.stretches.length, Math.floor(1000 / rowBytes))
+})
+
+t.test('what a purge has read before it meets damage is moved, and not read again', async t => {
+  const disk = new MemoryDisk()
+  const store = await withTails(disk, 1e6)
+  const damaged = TAILS[50]!
+  disk.flip(segmentName(1), store.log.groups.get(damaged)!.rows.offset[0]! + 40, 1)
+  t.same(await store.purge(), { written: 'written', damaged })
+  t.match(planPurge(store.log), { stretches: [{ group: damaged }] })
 })

@@ -147,9 +147,12 @@ export function purgeOps(disk: MemoryDisk, log: LogState): readonly DiskOp[] | n
   const step = planPurge(log)
   if (step === null) return null
   if (step.kind === 'delete') return planDelete(log, step.below)
-  const entries = readGroup(disk, log, step.group, step.from, step.to)
-  if (typeof entries === 'string') throw new Error(entries)
-  return planMove(log, step.group, entries)
+  const read = step.stretches.map(({ group, from, to }) => {
+    const entries = readGroup(disk, log, group, from, to)
+    if (typeof entries === 'string') throw new Error(entries)
+    return { group, entries }
+  })
+  return planMove(log, read)
 }
 
 export function purgeAll(disk: MemoryDisk, log: LogState): number {

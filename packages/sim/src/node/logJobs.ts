@@ -20,6 +20,7 @@ import {
   type LogState,
   type MemoryDisk,
   type MemoryEngine,
+  type ReadEntries,
   type Recovered,
 } from '@kvorum/storage'
 import type { DiskJob } from './diskQueue.js'
@@ -81,9 +82,14 @@ export class LogJobs {
         if (!(yield* this.write(() => planDelete(this.log, step.below)))) return false
         continue
       }
-      const read = this.read(step.group, step.from, step.to, Infinity)
-      if (!read.ok) return true
-      if (!(yield* this.write(() => planMove(this.log, step.group, read.entries)))) return false
+      const read: ReadEntries[] = []
+      for (const { group, from, to } of step.stretches) {
+        const found = this.read(group, from, to, Infinity)
+        if (!found.ok) break
+        read.push({ group, entries: found.entries })
+      }
+      if (!(yield* this.write(() => planMove(this.log, read)))) return false
+      if (read.length < step.stretches.length) return true
     }
   }
 

@@ -23,8 +23,21 @@ import { writeBatch } from './write.js'
  * Nothing is deleted while a group is corrupt: the damage is the evidence, and it must be found again.
  */
 export type PurgeStep =
-  | { readonly kind: 'move'; readonly group: GroupId; readonly from: Index; readonly to: Index }
+  | { readonly kind: 'move'; readonly stretches: readonly Stretch[] }
   | { readonly kind: 'delete'; readonly below: number }
+
+/** Entries of one group, including both ends. */
+export interface Stretch {
+  readonly group: GroupId
+  readonly from: Index
+  readonly to: Index
+}
+
+/** What was read of a stretch. */
+export interface ReadEntries {
+  readonly group: GroupId
+  readonly entries: readonly Entry[]
+}
 
 /**
  * The state machine and the followers need nothing at or below `index` any more. Known to the disk with the
@@ -45,17 +58,12 @@ export function planPurge(log: LogState): PurgeStep | null {
   const first = log.segments[0]?.number
   if (first === undefined || first === current) return null
   let below = current
-  let pinning: GroupLog | null = null
   for (const group of log.groups.values()) {
     if (group.corrupt !== null) return null
-    const oldest = oldestSegment(group) ?? current
-    if (oldest < below) {
-      below = oldest
-      pinning = group
-    }
+    below = Math.min(below, oldestSegment(group) ?? current)
   }
   if (below > first) return worthDeleting(log, below) ? { kind: 'delete', below } : null
-  return pinning !== null && worthMoving(log) ? moveStep(log, pinning, below) : null
+  return worthMoving(log) ? moveStep(log, below) : null
 }
 
 /**
@@ -97,13 +105,31 @@ export function closeSegment(log: LogState): number {
 export function planRewrite(log: LogState, below: number): PurgeStep | null {
   for (const group of log.groups.values()) {
     const oldest = oldestSegment(group) ?? below
-    if (oldest < below) return moveStep(log, group, oldest)
+    if (oldest < below) return moveStep(log, oldest)
   }
   return (log.segments[0]?.number ?? below) < below ? { kind: 'delete', below } : null
 }
 
-/** The first entries of the group that lie in its oldest segment, as far as one step goes. */
-function moveStep(log: LogState, group: GroupLog, segment: number): PurgeStep {
+/** The entries of all groups whose oldest segment this is, as far as one step goes. Thousands may have one entry each. */
+function moveStep(log: LogState, segment: number): PurgeStep {
+  const stretches: Stretch[] = []
+  let room = log.options.moveBytesMax
+  for (const group of log.groups.values()) {
+    if (oldestSegment(group) !== segment) continue
+    const { from, to, bytes } = firstIn(group, segment, room)
+    if (stretches.length > 0 && bytes > room) break
+    stretches.push({ group: group.group, from, to })
+    room -= bytes
+  }
+  return { kind: 'move', stretches }
+}
+
+/** The first entries of the group that lie in this segment: records of at most `bytesMax` bytes, one at least. */
+function firstIn(
+  group: GroupLog,
+  segment: number,
+  bytesMax: number,
+): { from: Index; to: Index; bytes: number } {
   const { rows } = group
   let from: Index | null = null
   let to: Index = 0
@@ -114,26 +140,31 @@ function moveStep(log: LogState, group: GroupLog, segment: number): PurgeStep {
       if (from !== null) break
       continue
     }
-    if (from !== null && bytes + row.length > log.options.moveBytesMax) break
+    if (from !== null && bytes + row.length > bytesMax) break
     from ??= Math.max(row.first, group.base.index + 1)
     to = row.last
     bytes += row.length
   }
   assert(from !== null, () => `group ${group.group} has nothing in segment ${segment}`)
-  return { kind: 'move', group: group.group, from, to }
+  return { from, to, bytes }
 }
 
-/** Writes entries again that were read for a 'move' step. Null: the log has gone on, ask for the next step. */
-export function planMove(log: LogState, group: GroupId, entries: readonly Entry[]): DiskOp[] | null {
+/** Writes entries again that were read for a 'move' step, in one batch. Null: the log has gone on, ask for the next step. */
+export function planMove(log: LogState, read: readonly ReadEntries[]): DiskOp[] | null {
+  const items = read.flatMap(each => runsOf('moved', each.group, stillLive(log, each)))
+  return items.length === 0 ? null : writeBatch(log, { items, after: [], removedBelow: null })
+}
+
+/** Without those that were released or replaced since they were read. */
+function stillLive(log: LogState, { group, entries }: ReadEntries): readonly Entry[] {
   const found = log.groups.get(group)
-  if (found === undefined || found.corrupt !== null) return null
+  if (found === undefined || found.corrupt !== null) return []
   const live = entries.filter(({ index, term }) => index > found.base.index && termOf(found, index) === term)
-  if (live.length === 0) return null
   assert(
-    live.at(-1)!.index - live[0]!.index === live.length - 1,
+    live.length === 0 || live.at(-1)!.index - live[0]!.index === live.length - 1,
     () => `group ${group}: entries to move have a gap`,
   )
-  return writeBatch(log, { items: runsOf('moved', group, live), after: [], removedBelow: null })
+  return live
 }
 
 /** Deletes the segments below `below`, as a 'delete' step said. */
