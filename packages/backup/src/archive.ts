@@ -61,7 +61,10 @@ export function stretchesOf(pieces: readonly Piece[]): readonly Stretch[] {
 
 const written = (time: number): string => new Date(time).toISOString()
 
-/** The newest revision at a time. Throws BackupError if the backup does not cover that time. */
+/**
+ * The newest revision at a time. Throws BackupError if the backup does not cover that time. Of the times of each file, it may
+ * only rely on those that `timesAround` picks.
+ */
 export function revisionAt(pieces: readonly Piece[], time: number): Revision {
   const last = pieces.at(-1)
   if (last === undefined) throw new BackupError('There is no backup here.')

@@ -1,5 +1,6 @@
 import { decodePiece, fileNameOf, isFileName, NEWER, noteNameOf, numberOf, type Piece } from './piece.js'
 import { BackupError, type Place } from './place.js'
+import type { PickTimes } from './times.js'
 import { readUnfinished } from './unfinished.js'
 
 /** A file whose note is damaged or missing, so that it cannot be used. */
@@ -14,8 +15,11 @@ export interface Inventory {
   readonly flaws: readonly Flaw[]
 }
 
-/** What a place holds. Throws BackupError if a file is from a newer version, or from another cluster than the rest. */
-export async function inventoryOf(place: Place): Promise<Inventory> {
+/**
+ * What a place holds. Throws BackupError if a file is from a newer version, or from another cluster than the rest.
+ * `pick`: which of each file's times stay in memory.
+ */
+export async function inventoryOf(place: Place, pick: PickTimes = times => times): Promise<Inventory> {
   const names = await place.names()
   const numbers = new Set(names.flatMap(name => numberOf(name) ?? []))
   const withFile = new Set(names.filter(isFileName).map(numberOf))
@@ -29,7 +33,8 @@ export async function inventoryOf(place: Place): Promise<Inventory> {
     const piece = text === null ? 'is missing' : decodePiece(text)
     if (piece === NEWER) throw new BackupError(`${name} in ${place.name} ${NEWER}.`)
     if (typeof piece === 'string' && !withFile.has(number) && !isNext({ pieces, flaws }, number)) continue
-    if (typeof piece !== 'string' && piece.number === number) pieces.push(piece)
+    if (typeof piece !== 'string' && piece.number === number)
+      pieces.push({ ...piece, times: pick(piece.times) })
     else
       flaws.push({
         number,
@@ -44,7 +49,8 @@ export async function inventoryOf(place: Place): Promise<Inventory> {
 const isNext = ({ pieces, flaws }: Inventory, number: number): boolean =>
   number === Math.max(pieces.at(-1)?.number ?? 0, flaws.at(-1)?.number ?? 0) + 1
 
-export const piecesIn = async (place: Place): Promise<readonly Piece[]> => (await inventoryOf(place)).pieces
+export const piecesIn = async (place: Place, pick?: PickTimes): Promise<readonly Piece[]> =>
+  (await inventoryOf(place, pick)).pieces
 
 /** The last file, if it cannot be used. The backup then ends earlier than its owner expects. */
 export const flawAtEnd = ({ pieces, flaws }: Inventory): Flaw | undefined =>

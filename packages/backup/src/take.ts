@@ -5,6 +5,7 @@ import { flawAtEnd, inventoryOf, type Inventory } from './inventory.js'
 import { encodePiece, fileNameOf, noteNameOf, numberOf, type Piece, type RevisionTime } from './piece.js'
 import { BackupError, type NewFile, type Place } from './place.js'
 import type { ReadableFile } from './readableFile.js'
+import { firstTime } from './times.js'
 import { readUnfinished, UNFINISHED, type Unfinished } from './unfinished.js'
 
 /** A file on its way from a cluster. */
@@ -77,7 +78,7 @@ async function startOf({ place, full, disguise, warn }: Taking, inventory: Inven
 
 async function addPiece(taking: Taking): Promise<Piece> {
   const { place, now } = taking
-  const inventory = await inventoryOf(place)
+  const inventory = await inventoryOf(place, firstTime)
   const last = inventory.pieces.at(-1)
   const number = ((flawAtEnd(inventory) ?? last)?.number ?? 0) + 1
   const since = await startOf(taking, inventory)

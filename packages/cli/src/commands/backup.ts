@@ -2,6 +2,7 @@ import {
   BackupError,
   chainTo,
   fileNameOf,
+  firstTime,
   isFullDue,
   flawAtEnd,
   inventoryOf,
@@ -13,7 +14,9 @@ import {
   Spread,
   stretchesOf,
   takePiece,
+  timesAround,
   type Inventory,
+  type PickTimes,
   type Piece,
   type Place,
   type RevisionTime,
@@ -69,7 +72,7 @@ const take = defineClientCommand<typeof TAKE_FLAGS, Taken>({
   run: async (io, globals, { paths, flags }) => {
     const place = await placeToWrite(io, paths, flags)
     const { backupDisguise } = await loadServer()
-    const pieces = await piecesIn(place)
+    const pieces = await piecesIn(place, firstTime)
     const progress = startProgress(io, 'bytes')
     const taking = takePiece({
       ...{ place, now: Date.now, fetch: fetchFrom(io, globals) },
@@ -113,8 +116,8 @@ const lineOf = (piece: Piece): string => {
 }
 
 /** Warns about files that cannot be used. Throws if there is no other. */
-async function contentsOf(io: Io, place: Place): Promise<Inventory> {
-  const inventory = await inventoryOf(place)
+async function contentsOf(io: Io, place: Place, pick: PickTimes = firstTime): Promise<Inventory> {
+  const inventory = await inventoryOf(place, pick)
   for (const { problem } of inventory.flaws) io.say(`Warning: ${problem}`)
   if (inventory.pieces.length === 0) throw new Error(`There is no backup in ${place.name}.`)
   return inventory
@@ -268,8 +271,10 @@ const restore = defineCommand<typeof RESTORE_FLAGS, Restoring>({
   },
   run: async (io, { paths, at, settings, splitKeys, bump }) => {
     const place = await placeToRead(io, paths)
-    const inventory = await contentsOf(io, place)
-    const { revision, time } = targetOf(inventory, at)
+    const now = Date.now()
+    const pick = at === null || at.kind === 'revision' ? firstTime : timesAround(at.at(now))
+    const inventory = await contentsOf(io, place, pick)
+    const { revision, time } = targetOf(inventory, at, now)
     chainTo(inventory.pieces, revision, time)
     io.say(
       `Restoring revision ${revision}. For other members of the same cluster, use --at=${time === 0 ? revision : new Date(time).toISOString()}`,
@@ -288,7 +293,7 @@ const restore = defineCommand<typeof RESTORE_FLAGS, Restoring>({
 const bumpOver = (later: number): number => BUMP * (1 + Math.round(later / BUMP))
 
 /** The time is 0 if a revision was asked for. */
-function targetOf(inventory: Inventory, at: Moment | null): RevisionTime {
+function targetOf(inventory: Inventory, at: Moment | null, now: number): RevisionTime {
   if (at?.kind === 'revision') return { revision: at.revision, time: 0 }
   const last = inventory.pieces.at(-1)!
   if (at === null && flawAtEnd(inventory) !== undefined)
@@ -296,7 +301,7 @@ function targetOf(inventory: Inventory, at: Moment | null): RevisionTime {
       `The newest file of the backup cannot be used. To restore the one before it, add --at=${last.revision}`,
     )
   if (at === null) return { revision: last.revision, time: last.takenAt }
-  const time = at.at(Date.now())
+  const time = at.at(now)
   return { revision: revisionAt(inventory.pieces, time), time }
 }
 

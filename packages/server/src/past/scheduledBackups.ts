@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import {
   fileNameOf,
+  firstTime,
   Folder,
   isFullDue,
   outdated,
@@ -71,7 +72,7 @@ export class ScheduledBackups {
   async #nextIn(): Promise<number> {
     const { logger } = this.#edge
     try {
-      const pieces = await piecesIn(this.#place)
+      const pieces = await piecesIn(this.#place, firstTime)
       const due = (pieces.at(-1)?.takenAt ?? 0) + this.#plan.everyMs - Date.now()
       this.#latest.set((pieces.at(-1)?.takenAt ?? 0) / 1000)
       if (due > 0 && due <= this.#plan.everyMs) return due

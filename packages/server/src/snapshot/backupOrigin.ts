@@ -1,4 +1,4 @@
-import { chainTo, fileNameOf, hashAtEnd, piecesIn, type Piece, type Place } from '@kvorum/backup'
+import { chainTo, fileNameOf, firstTime, hashAtEnd, piecesIn, type Piece, type Place } from '@kvorum/backup'
 import type { Revision } from '@kvorum/model'
 import type { BboltEntry } from '@kvorum/storage'
 import { CHANGES, decodeRevisionKey } from './etcdBuckets.js'
@@ -24,7 +24,7 @@ export async function openBackup(
   { place, revision, time }: BackupMoment,
   masters: readonly Uint8Array[],
 ): Promise<BackupSource> {
-  const chain = chainTo(await piecesIn(place), revision, time)
+  const chain = chainTo(await piecesIn(place, firstTime), revision, time)
   const open = (piece: Piece): Promise<SourceFile> => openPiece(place, piece, masters)
   // Damage is found before a data directory is created.
   for (const piece of chain.slice(1, -1)) await (await open(piece)).handle.close()

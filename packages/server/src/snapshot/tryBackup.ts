@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { BackupError, chainTo, piecesIn, type Piece, type Place } from '@kvorum/backup'
+import { BackupError, chainTo, firstTime, piecesIn, type Piece, type Place } from '@kvorum/backup'
 import { loadConfig } from '../config/load.js'
 import { openPiece } from './backupOrigin.js'
 import { restoreSnapshot } from './restore.js'
@@ -13,7 +13,7 @@ export async function tryBackup(
   keyFile: string,
   told: (bytes: number) => void,
 ): Promise<readonly string[]> {
-  const pieces = await piecesIn(place)
+  const pieces = await piecesIn(place, firstTime)
   const masters = await mastersIn(keyFile)
   const problems: string[] = []
   const check = async (work: () => unknown): Promise<void> => {
