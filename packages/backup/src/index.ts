@@ -15,5 +15,13 @@ export { BackupError, type NewFile, type Place } from './place.js'
 export { plainFile, readAt, type ReadableFile } from './readableFile.js'
 export type { Code } from './spread/erasure.js'
 export { SHARE, Spread } from './spread/spread.js'
-export { takePiece, type Begun, type Disguise, type Fetch, type Incoming, type Taking } from './take.js'
+export {
+  checkCluster,
+  takePiece,
+  type Begun,
+  type Disguise,
+  type Fetch,
+  type Incoming,
+  type Taking,
+} from './take.js'
 export { firstTime, timesAround, type PickTimes } from './times.js'

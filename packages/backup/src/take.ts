@@ -125,13 +125,17 @@ async function fetchOne({ fetch }: Taking, since: Revision, left: Left | null): 
   throw new BackupError('The cluster was compacted during the backup. Try again.')
 }
 
-function checkFits(place: Place, last: Piece | undefined, { cluster, revision }: Incoming): void {
-  if (last === undefined) return
-  if (last.cluster !== cluster)
+/** Throws BackupError if the last file of a backup is from another cluster. `cluster` is in hexadecimal. */
+export function checkCluster(place: Place, last: Piece | undefined, cluster: string): void {
+  if (last !== undefined && last.cluster !== cluster)
     throw new BackupError(
       `${place.name} holds a backup of cluster ${last.cluster}, but this is cluster ${cluster}. Use another directory.`,
     )
-  if (revision < last.revision)
+}
+
+function checkFits(place: Place, last: Piece | undefined, { cluster, revision }: Incoming): void {
+  checkCluster(place, last, cluster)
+  if (last !== undefined && revision < last.revision)
     throw new BackupError(
       `This member is at revision ${revision}, behind the backup, which ends at ${last.revision}. Use another member, or another directory if the cluster was restored.`,
     )

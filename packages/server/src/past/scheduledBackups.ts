@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import {
+  checkCluster,
   fileNameOf,
   firstTime,
   Folder,
@@ -76,6 +77,8 @@ export class ScheduledBackups {
       const due = (pieces.at(-1)?.takenAt ?? 0) + this.#plan.everyMs - Date.now()
       this.#latest.set((pieces.at(-1)?.takenAt ?? 0) / 1000)
       if (due > 0 && due <= this.#plan.everyMs) return due
+      // Otherwise a restored cluster would read all its data at each retry, only to be refused.
+      checkCluster(this.#place, pieces.at(-1), this.#edge.node.cluster.toString(16))
       const piece = await takePiece({
         ...{ place: this.#place, now: Date.now, fetch: this.#fetch },
         warn: problem => logger.warn({}, problem),
