@@ -219,6 +219,19 @@ export class Cluster {
 
   #logPath = (member: Member): string => join(this.#directory, `${member.name}.log`)
 
+  #endOfLog(member: Member): string {
+    return readFileSync(this.#logPath(member), 'utf8').trimEnd().slice(-2_000) || 'its log is empty'
+  }
+
+  /** For an error: whether each member still runs, and what it logged last. */
+  lastWords(): string {
+    const stateOf = ({ process: child, exit }: Member): string =>
+      child === null ? `ended with ${exit}` : 'runs'
+    return this.#members
+      .map(member => `${member.name} ${stateOf(member)}:\n${this.#endOfLog(member)}`)
+      .join('\n')
+  }
+
   /** Until the member itself says that it serves. */
   healthy(index: number, timeoutMs: number): Promise<void> {
     return this.#until(index, timeoutMs, 'healthy', async () => {
@@ -248,8 +261,7 @@ export class Cluster {
       const member = this.#member(index)
       if (member.process === null || performance.now() > deadline) {
         const why = member.process === null ? `ended with ${member.exit}` : `not within ${timeoutMs} ms`
-        const log = readFileSync(this.#logPath(member), 'utf8').trimEnd().slice(-2_000)
-        throw new Error(`${this.system} ${member.name} is not ${what}: ${why}; ${log || 'its log is empty'}`)
+        throw new Error(`${this.system} ${member.name} is not ${what}: ${why}; ${this.#endOfLog(member)}`)
       }
       await new Promise(resolve => setTimeout(resolve, 10))
     }

@@ -5,6 +5,7 @@ import { HOST } from './loopback.js'
 import { METHOD, putRequest } from './messages.js'
 import { keyOf } from './requests.js'
 import { spaceOfShard } from './shardLoads.js'
+import { Steps } from './steps.js'
 
 /** One put at a time in each. */
 export const RANGES = 16
@@ -39,21 +40,30 @@ interface Wait {
 /** Puts of one key after another in each of sixteen ranges, while the only shard of a cluster is split in eight. */
 export async function splitPauses(cluster: Cluster): Promise<SplitPauses> {
   const client = new RawClient({ endpoints: `http://${HOST}:${cluster.port(0)}` })
-  const writers = await Writers.start(cluster)
-  try {
-    await sleep(AFTER_MS)
-    const begun = performance.now()
-    await sleep(QUIET_MS)
-    const quiet = writers.longest(begun, () => true)
+  const steps = new Steps()
+  const writers = await Writers.start(cluster, steps)
+  const quiet = await steps.take('before the first split', () => quietPause(writers))
+  const each = async (what: string, places: readonly number[]): Promise<SplitPause[]> => {
     const pauses: SplitPause[] = []
-    for (const at of SPLITS) pauses.push(await onePause(client, writers, at))
-    const merges: SplitPause[] = []
-    for (const at of SPLITS.toReversed()) merges.push(await onePause(client, writers, at))
-    return { quiet, pauses, merges }
-  } finally {
-    await writers.stop()
-    await client.close()
+    for (const [i, at] of places.entries()) {
+      const pause = await steps.take(`${what} ${i + 1}, at range ${at}`, () => onePause(client, writers, at))
+      if (pause !== null) pauses.push(pause)
+    }
+    return pauses
   }
+  const pauses = await each('split', SPLITS)
+  const merges = await each('merge', SPLITS.toReversed())
+  await writers.stop()
+  await client.close()
+  steps.check(() => cluster.lastWords())
+  return { quiet: quiet!, pauses, merges }
+}
+
+async function quietPause(writers: Writers): Promise<number> {
+  await sleep(AFTER_MS)
+  const begun = performance.now()
+  await sleep(QUIET_MS)
+  return writers.longest(begun, () => true)
 }
 
 /** Splits at the range, or merges if a shard begins there. */
@@ -90,37 +100,36 @@ async function settled(client: RawClient, shards: number): Promise<void> {
   for (;;) {
     const list = (await client.call('kvorum.v1.Shard/List', {})).shards
     if (list.length === shards && list.every(({ state }) => state === 0)) return
-    if (performance.now() > deadline) throw new Error('a split or merge did not end')
+    if (performance.now() > deadline) throw new Error('it did not end')
     await sleep(10)
   }
 }
 
-/** One put in flight to each range, through the members in turn. */
+/** One put in flight to each range, through the members in turn. None may fail. */
 class Writers {
   #stopped = false
   #waits: Wait[] = []
   readonly #lanes: Promise<void>[]
   readonly #connections: readonly Http2Connection[]
 
-  private constructor(connections: readonly Http2Connection[]) {
+  private constructor(connections: readonly Http2Connection[], steps: Steps) {
     this.#connections = connections
-    this.#lanes = Array.from({ length: RANGES }, (_, range) => this.#lane(range))
-    // What a lane throws is thrown by `stop`.
-    for (const lane of this.#lanes) lane.catch(() => (this.#stopped = true))
+    this.#lanes = Array.from({ length: RANGES }, (_, range) => this.#lane(range, steps))
   }
 
-  static async start(cluster: Cluster): Promise<Writers> {
+  static async start(cluster: Cluster, steps: Steps): Promise<Writers> {
     const connections: Http2Connection[] = []
     for (let node = 0; node < cluster.size; node++) connections.push(await cluster.connect(node))
-    return new Writers(connections)
+    return new Writers(connections, steps)
   }
 
-  async #lane(range: number): Promise<void> {
-    const connection = this.#connections[range % this.#connections.length]!
+  async #lane(range: number, steps: Steps): Promise<void> {
+    const member = range % this.#connections.length
+    const what = `a put to range ${range} through n${member + 1}`
     const message = putRequest(keyOf(spaceOfShard(range, 1, 0), 0), Buffer.from('value'))
-    while (!this.#stopped) {
+    while (!this.#stopped && !steps.haveFailed) {
       const from = performance.now()
-      await connection.call(METHOD.put, message, TIMEOUT_MS)
+      await steps.beside(what, () => this.#connections[member]!.call(METHOD.put, message, TIMEOUT_MS))
       this.#waits.push({ range, from, to: performance.now() })
     }
   }
@@ -132,14 +141,10 @@ class Writers {
     return wanted.length === 0 ? NaN : Math.max(...wanted.map(({ from, to }) => to - from))
   }
 
-  /** Throws where a put failed: none may. */
   async stop(): Promise<void> {
     this.#stopped = true
-    try {
-      await Promise.all(this.#lanes)
-    } finally {
-      for (const connection of this.#connections) connection.close()
-    }
+    await Promise.all(this.#lanes)
+    for (const connection of this.#connections) connection.close()
   }
 }
 
