@@ -62,7 +62,7 @@ import { waitForLocks } from '../transactions/lockOrder.js'
 import { answerAlarm, recheckAlarms } from '../requests/alarmChanges.js'
 import { alarmsChanged } from '../upkeep/alarms.js'
 import { publish } from '../watch/publish.js'
-import { proposalLost } from './lostProposal.js'
+import { earlierProposalsLost, proposalLost } from './lostProposal.js'
 import { applyPut } from './putApply.js'
 import { applyShardEntry, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
 import { noticeSlowApply } from './slowApply.js'
@@ -431,6 +431,7 @@ function entryApplied(
   if (command?.kind === 'recount') countCorrected(turn.state.loads.measuring, group.id)
   if (applied !== null && !applied.result.ok) noticeNoSpace(turn, group, applied.result.error.code)
   answerProposal(turn, group, entry, applied, outcome)
+  if (entry.kind === 'noop') earlierProposalsLost(turn, group, entry.term)
 }
 
 const endsTransaction = (command: Pending['command']): boolean =>

@@ -1,3 +1,4 @@
+import type { Term } from '@kvorum/model'
 import { failCall, type Call } from '../calls/calls.js'
 import { awaitLeader } from '../calls/stages.js'
 import type { Group, Turn } from '../state/state.js'
@@ -9,4 +10,16 @@ export function proposalLost(turn: Turn, group: Group, call: Call): void {
   call.stamp = null
   if (call.origin.kind === 'peer') failCall(turn, call, 'leaderChanged')
   else awaitLeader(turn, group, call)
+}
+
+/**
+ * The first entry of `term` is applied, so nothing of an earlier term can be committed any more. Without this, such a proposal
+ * would wait until the log has grown to its index.
+ */
+export function earlierProposalsLost(turn: Turn, group: Group, term: Term): void {
+  const lost = group.proposals.entries().filter(([, proposal]) => proposal.term < term)
+  for (const [index, { call }] of lost.sort(([a], [b]) => a - b)) {
+    group.proposals.delete(index)
+    proposalLost(turn, group, call)
+  }
 }
