@@ -431,7 +431,7 @@ function entryApplied(
   if (command?.kind === 'recount') countCorrected(turn.state.loads.measuring, group.id)
   if (applied !== null && !applied.result.ok) noticeNoSpace(turn, group, applied.result.error.code)
   answerProposal(turn, group, entry, applied, outcome)
-  if (entry.kind === 'noop') earlierProposalsLost(turn, group, entry.term)
+  if (entry.kind === 'noop') earlierProposalsLost(turn, group, entry)
 }
 
 const endsTransaction = (command: Pending['command']): boolean =>

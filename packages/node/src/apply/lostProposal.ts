@@ -1,4 +1,4 @@
-import type { Term } from '@kvorum/model'
+import type { Entry } from '@kvorum/model'
 import { failCall, type Call } from '../calls/calls.js'
 import { awaitLeader } from '../calls/stages.js'
 import type { Group, Turn } from '../state/state.js'
@@ -13,11 +13,13 @@ export function proposalLost(turn: Turn, group: Group, call: Call): void {
 }
 
 /**
- * The first entry of `term` is applied, so nothing of an earlier term can be committed any more. Without this, such a proposal
+ * The first entry of a term is applied, so nothing of an earlier term can be committed behind it. Without this, such a proposal
  * would wait until the log has grown to its index.
  */
-export function earlierProposalsLost(turn: Turn, group: Group, term: Term): void {
-  const lost = group.proposals.entries().filter(([, proposal]) => proposal.term < term)
+export function earlierProposalsLost(turn: Turn, group: Group, first: Entry): void {
+  const lost = group.proposals
+    .entries()
+    .filter(([index, { term }]) => index > first.index && term < first.term)
   for (const [index, { call }] of lost.sort(([a], [b]) => a - b)) {
     group.proposals.delete(index)
     proposalLost(turn, group, call)
