@@ -2,7 +2,7 @@ import { connectivityState } from '@grpc/grpc-js'
 import type { CallKind } from './classify.js'
 import type { Clock } from './clock.js'
 import { parseEndpoint, type Target } from './endpoint.js'
-import { notConnected } from './error.js'
+import { closedError, notConnected } from './error.js'
 import type { Ask } from './servers/ask.js'
 import type { Discovery } from './servers/discovery.js'
 import { probe } from './servers/probe.js'
@@ -70,6 +70,7 @@ export class Endpoints {
       if (failure !== null) failures.push(failure)
       target = await this.#reach(this.#pick(tried, route), nextWaitMs, route, tried, failures)
     }
+    if (this.#isClosed) throw closedError()
     if (target === null) throw notConnected(`no server can be reached (${failures.join(', ')})`)
     return this.#take(target, route)
   }

@@ -3,7 +3,7 @@ import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connectivityState, credentials } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
-import { connect, KvorumClient, type SrvRecord } from '@kvorum/client'
+import { connect, KvorumClient, RawClient, type SrvRecord } from '@kvorum/client'
 import { systemClock } from '#src/clock.js'
 import { Endpoint } from '#src/endpoint.js'
 import { Transport } from '#src/transport.js'
@@ -30,6 +30,16 @@ t.test('an endpoint that is closed while it connects does not connect again', as
   endpoint.close()
   t.equal(await ready, `${address}: closed`)
   t.equal(endpoint.client.getChannel().getConnectivityState(false), connectivityState.SHUTDOWN)
+})
+
+t.test('a closed client says so, and not that its servers are down', async t => {
+  const server = await FakeServer.start(t)
+  const client = new RawClient({ endpoints: server.endpoint })
+  await client.ready()
+  await client.close()
+  const closed = { code: 'ERR_KV_CLOSED', retryable: false }
+  await t.rejects(client.stream('etcdserverpb.Lease/LeaseKeepAlive'), closed)
+  await t.rejects(client.ready(), closed)
 })
 
 t.test('closing a client ends its attempts to reach the addresses that members list', async t => {
