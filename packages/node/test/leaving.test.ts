@@ -11,9 +11,10 @@ import {
 } from '@kvorum/model'
 import { joinAnswer, newcomerBootstrap } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
+import { merge, metaOf } from './merges.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put, reply } from './requests.js'
-import { write } from './threeShards.js'
+import { ledBy, threeShards, write } from './threeShards.js'
 
 function order(node: MiniNode, command: MetaCommand): void {
   reply(node.cluster.ask(node, { kind: 'meta', command: encodeMetaCommand(command) }))
@@ -166,4 +167,21 @@ t.test('a member stays in a shard whose split is committed but not applied', asy
   first.storeDelay = 1
   cluster.until(() => leaving.fatal !== null, 30_000)
   t.ok(cluster.ask(first, put('z', 'v')).ok)
+})
+
+t.test('a removed member that has left the first shard can finish a merge of two others', async t => {
+  const cluster = threeShards()
+  cluster.nodesMayEnd = true
+  const [first, , leaving] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  ledBy(cluster, leaving)
+  cluster.isLost = parcel =>
+    parcel.kind === 'raft' && parcel.group > 1 && parcel.message.kind === 'timeoutNow'
+  order(first, { kind: 'removeMember', node: leaving.id, strict: false })
+  cluster.until(() => votersIn(cluster) === '1,2')
+  // Its replica of the first shard still names the leader that it heard from last.
+  const other = cluster.nodes.find(node => node !== leaving && node !== cluster.leaderOf(1))!
+  reply(cluster.ask(first, { kind: 'moveLeader', group: groupId(1), to: other.id }))
+  reply(cluster.ask(first, merge(2, 3)))
+  cluster.until(() => metaOf(first)!.shards.shards.length === 2, 30_000)
+  t.equal(cluster.leaderOf(2), leaving)
 })

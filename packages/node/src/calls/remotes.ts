@@ -36,6 +36,13 @@ export function isReadElsewhere(state: NodeState, id: GroupId): boolean {
 const isMissing = (state: NodeState, id: GroupId): boolean =>
   !state.groups.has(id) && state.shards.shards.length > 1 && descriptorOf(state.shards, id) !== undefined
 
+/**
+ * A removed member leaves its shards one by one, and its replica of one that it has left no longer hears who leads. It may still
+ * have to ask that shard: if it has the only copy of a merged shard, nobody else can finish the merge.
+ */
+export const mayHaveLeft = ({ roster, options }: NodeState, id: GroupId): boolean =>
+  id !== META_GROUP && roster.removed.includes(options.self)
+
 /** Usually such a replica is there a moment later. On a node that is catching up it can take minutes, and no call waits for that. */
 export function isOverdue({ state, now }: Turn, id: GroupId, call: Call): boolean {
   const hasWaited = now - call.arrived >= state.options.heartbeatMs || state.remotes.has(id)
@@ -65,7 +72,7 @@ export function placeElsewhere(turn: Turn, group: GroupId, call: Call): void {
 
 /** What a node answered to a request for a shard elsewhere. */
 export function noteRemote(state: NodeState, group: GroupId, node: NodeId, leads: boolean): void {
-  if (!isReadElsewhere(state, group) && !isMissing(state, group)) return
+  if (!isReadElsewhere(state, group) && !isMissing(state, group) && !mayHaveLeft(state, group)) return
   const remote = remoteOf(state, group)
   if (leads) {
     remote.leader = node
@@ -102,5 +109,6 @@ function candidateOf(state: NodeState, group: GroupId, { leader, tried }: Remote
   const meta = metaOf(state)
   const named = (descriptor?.replicas ?? []).map(({ node }) => node)
   const wanted = meta === null || group === META_GROUP ? [] : wantedNodes(meta, group)
-  return [...named, ...wanted].find(mayAsk) ?? null
+  const others = mayHaveLeft(state, group) ? state.peers.keys() : []
+  return [...named, ...wanted, ...others].find(mayAsk) ?? null
 }

@@ -17,7 +17,7 @@ import { failCall, finishCall, openCall, type Call } from '../calls/calls.js'
 import { isPhysicalCompaction } from '../calls/extensions.js'
 import { canForwardTo, forwardCall, takeBack } from '../calls/forwarding.js'
 import { callMoved } from '../calls/moved.js'
-import { isElsewhere, isOverdue, noteRemote, placeElsewhere } from '../calls/remotes.js'
+import { isElsewhere, isOverdue, mayHaveLeft, noteRemote, placeElsewhere } from '../calls/remotes.js'
 import { awaitsMerge, hasKeysOf, learnRoute } from '../calls/routing.js'
 import { awaitLeader, enterStage } from '../calls/stages.js'
 import { moveLeader } from '../consensus/moveLeader.js'
@@ -169,7 +169,7 @@ export function forwardDropped(turn: Turn, id: number): void {
 function takeBackFrom(turn: Turn, id: GroupId, call: Call): void {
   const group = turn.state.groups.get(id)
   if (group === undefined) notHere(turn, id, call)
-  else if (looksForLeader(turn, group, call)) placeElsewhere(turn, id, call)
+  else if (looksForLeader(turn, group, call) || asksAround(turn, group, call)) placeElsewhere(turn, id, call)
   else takeBack(turn, group, call)
 }
 
@@ -323,6 +323,7 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   else if (request.kind === 'transaction' && isOfOtherTerm(group, request.term))
     failCall(turn, call, 'leaderChanged')
   else if (isNewKind(turn, call)) turn.state.levels.waiting.push(call)
+  else if (asksAround(turn, group, call)) placeElsewhere(turn, group.id, call)
   else if (!leads(group)) sendToLeader(turn, group, call)
   else if (request.kind === 'sessionOpen' && mayBeLentSoon(turn)) turn.state.levels.unlent.push(call)
   else if (request.kind === 'leaseKeepAlive' || request.kind === 'leaseTimeToLive')
@@ -366,6 +367,9 @@ function looksForLeader({ state }: Turn, group: Group, call: Call): boolean {
   if (!isAsked(call) || call.request.kind === 'hashKv' || !isElsewhere(state, group.id)) return false
   return group.isDropped || (isFilling(group) && leaderNode(group) === null)
 }
+
+const asksAround = ({ state }: Turn, group: Group, { origin }: Call): boolean =>
+  origin.kind === 'own' && !leads(group) && mayHaveLeft(state, group.id)
 
 function askFilled(turn: Turn, group: Group, call: Call): void {
   if (leaderNode(group) === null && isElsewhere(turn.state, group.id)) placeElsewhere(turn, group.id, call)
