@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'mayHaveSplitAhead(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [43],
+    seeds: [21],
   },
   {
     id: 'M65',
@@ -368,7 +368,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'crowds',
     draw: 13,
-    seeds: [3],
+    seeds: [5],
     breaks: 'I27',
   },
   {
@@ -379,7 +379,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [8],
+    seeds: [13],
     breaks: 'I64',
   },
   ...MERGE_MUTANTS,
