@@ -53,6 +53,9 @@ export class KvorumError extends Error {
 export const closedError = (outcome: Outcome = 'notApplied'): KvorumError =>
   new KvorumError('ERR_KV_CLOSED', 'the client is closed', { outcome })
 
+export const isClosedError = (error: unknown): boolean =>
+  error instanceof KvorumError && error.code === 'ERR_KV_CLOSED'
+
 /** Corrects an error that says `notApplied` about a write that may have been applied. Returns any other unchanged. */
 export function inDoubt(error: unknown): unknown {
   if (!(error instanceof KvorumError) || error.indeterminate) return error

@@ -2,7 +2,7 @@ import { concatBytes, fromUtf8, toKeyString, utf8 } from '@kvorum/model'
 import { backoffMs, RETRY_DEFAULT } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
 import type { Entry } from '../entry.js'
-import { KvorumError } from '../error.js'
+import { isClosedError, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
@@ -152,12 +152,10 @@ export class Queue {
 async function untilApplied(db: Keyspace, txn: Txn, signal: AbortSignal): Promise<void> {
   const { clock } = db
   for (let failures = 1; ; failures++) {
-    if (await db.txn(txn, { signal }).then(() => true, isClosed)) return
+    if (await db.txn(txn, { signal }).then(() => true, isClosedError)) return
     await sleep(clock, backoffMs(RETRY_DEFAULT, failures, clock.random()), signal)
   }
 }
-
-const isClosed = (error: unknown): boolean => error instanceof KvorumError && error.code === 'ERR_KV_CLOSED'
 
 const isIndeterminate = (error: unknown): boolean => error instanceof KvorumError && error.indeterminate
 

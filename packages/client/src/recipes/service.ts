@@ -15,7 +15,7 @@ import {
 } from '@kvorum/model'
 import { backoffMs } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
-import { invalid, KvorumError } from '../error.js'
+import { invalid, isClosedError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
@@ -182,7 +182,7 @@ export class Registration {
         continue
       }
       await this.#register().catch((error: unknown) => {
-        if (error instanceof KvorumError && error.code === 'ERR_KV_CLOSED') throw error
+        if (isClosedError(error)) throw error
         failures++
       })
       if (failures > 0) {

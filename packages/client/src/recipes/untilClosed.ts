@@ -1,4 +1,4 @@
-import { KvorumError } from '../error.js'
+import { isClosedError } from '../error.js'
 
 /**
  * Like a watch, a loop ends without an error when its client is closed: nobody may be awaiting it, and a rejection would
@@ -12,7 +12,6 @@ export async function* untilClosed<Item>(
   try {
     yield* items
   } catch (error) {
-    const isClosed = error instanceof KvorumError && error.code === 'ERR_KV_CLOSED'
-    if (!(wasOpen && closing.aborted && isClosed)) throw error
+    if (!(wasOpen && closing.aborted && isClosedError(error))) throw error
   }
 }
