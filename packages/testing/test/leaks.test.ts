@@ -144,3 +144,16 @@ t.test('a queue that is never closed keeps its lease only while it holds a job',
     t.equal(sent().length, 0, 'a release is not retried on a closed client')
   })
 })
+
+t.test('a job that was abandoned with an earlier lease does not keep the next one alive', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const queue = db.queue('q')
+    await queue.add('job')
+    const before = (await db.leases()).length
+    await queue.take()
+    await queue.close()
+    await (await queue.take()).done()
+    await clock.sleep(30_000)
+    t.equal((await db.leases()).length, before)
+  })
+})

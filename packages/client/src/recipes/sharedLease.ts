@@ -10,6 +10,7 @@ export interface LeaseUse {
   readonly end: () => void
 }
 
+/** Shorter, and a worker with pauses between its jobs would ask for a new lease each time. */
 const IDLE_MS = 3_000
 
 /**
@@ -19,7 +20,8 @@ const IDLE_MS = 3_000
 export class SharedLease {
   readonly #db: Keyspace
   readonly #ttl: number
-  readonly #uses = new Set<LeaseUse>()
+  /** Each with the signal of its lease; null until it has one. */
+  readonly #uses = new Map<LeaseUse, AbortSignal | null>()
   #lease: Promise<Lease> | null = null
   #wasUsed = false
 
@@ -30,7 +32,8 @@ export class SharedLease {
 
   use(): LeaseUse {
     const use: LeaseUse = { lease: this.#current(), end: () => void this.#uses.delete(use) }
-    this.#uses.add(use)
+    this.#uses.set(use, null)
+    use.lease.then(({ signal }) => this.#uses.has(use) && this.#uses.set(use, signal), use.end)
     this.#wasUsed = true
     return use
   }
@@ -60,6 +63,8 @@ export class SharedLease {
   async #releaseWhenIdle(granted: Promise<Lease>): Promise<void> {
     const lease = await granted
     do {
+      // A holder that has lost its lease may never say that it is done.
+      for (const [use, signal] of this.#uses) if (signal?.aborted === true) use.end()
       this.#wasUsed = this.#uses.size > 0
       await sleep(this.#db.clock, IDLE_MS, lease.signal)
     } while (this.#wasUsed)
