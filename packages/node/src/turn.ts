@@ -52,6 +52,7 @@ import { driveTransactions, nextTransactionDue } from './transactions/coordinate
 import { driveCompactionPass, noticeCompaction } from './upkeep/compaction.js'
 import { heardSlow } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
+import { nextAskOfWatchers } from './watch/asking.js'
 import { hasNews } from './watch/news.js'
 import { closeStream, consumed, driveWatchers, openStream, receiveWatch } from './watch/watchers.js'
 import { nextPooledAsk, sendPooledAsks } from './revisions/pooledAsks.js'
@@ -367,6 +368,7 @@ function nextWake(it: Turn): number {
     nextRoomAsk(state),
     nextPersist(state),
     nextPooledAsk(state.asks),
+    nextAskOfWatchers(state),
   )
   if (state.flushing.out === null && state.overlay.activeBytes > 0)
     at = Math.min(at, state.flushing.lastAt + state.options.limits.flushAfterMs)

@@ -31,6 +31,7 @@ import {
   encodeMetaState,
   META_ROW,
   metaAuthRevision,
+  stampApplied,
 } from '@kvorum/placement'
 import { committedEntries, decodeConfig } from '@kvorum/raft'
 import { answerCall, failCall, type Call } from '../calls/calls.js'
@@ -55,7 +56,7 @@ import { readEntries, resetApplying, type Pending, type Readable } from '../stat
 import { keepFoundings } from '../state/groupMachine.js'
 import { oracleTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
-import { fatal, hurryDuties, note, type Group, type Turn } from '../state/state.js'
+import { fatal, hurryDuties, note, type Group, type NodeState, type Turn } from '../state/state.js'
 import { runTask, type Work } from '../store/tasks.js'
 import { answerFence, fenceHere, releaseFences } from '../transactions/fencing.js'
 import { waitForLocks } from '../transactions/lockOrder.js'
@@ -414,6 +415,7 @@ function entryApplied(
   if (machine.kind === 'shard') {
     const behind = outcome.kind === 'again' ? outcome.behind : null
     revisionEntryApplied(turn, group, entry, stampIn(pending), behind)
+    if (outcome.kind === 'worked' && applied?.result.ok === true) noteStamp(turn.state, pending)
   }
   if (applied !== null && applied.changed) publish(turn, group, applied.revision, applied.events)
   if (command !== null && (command.kind === 'leaseGrant' || command.kind === 'leaseRevoke')) {
@@ -442,6 +444,11 @@ function stampIn({ command, header }: Pending): Revision | null {
   if (command?.kind === 'decide' || command?.kind === 'end')
     return command.outcome.kind === 'commit' ? command.outcome.revision : null
   return header?.stamp ?? null
+}
+
+/** A transaction's revision is in its outcome, not in the header, so it is not counted. */
+function noteStamp(state: NodeState, { header }: Pending): void {
+  if (header?.stamp !== undefined) state.stamps = stampApplied(state.stamps, header.stamp)
 }
 
 function answerProposal(

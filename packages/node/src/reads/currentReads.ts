@@ -106,7 +106,7 @@ function knownIndices(
   if (meta === null || groups.length === 0) return null
   const indices = new Map<GroupId, Index>()
   for (const group of groups) {
-    const index = resolvedAt(group, needed)
+    const index = resolvedAt(turn.state, group, needed)
     if (index !== null && hasAllOf(group, meta)) indices.set(group.id, index)
     // The read does not wait for that: the locks of other keys may hold it up.
     else if (index === null && isSteady) askPromise(turn, group, at.revision, null)

@@ -8,7 +8,7 @@ import {
   type Revision,
   type TxnOp,
 } from '@kvorum/model'
-import { resolvedByLog, routeRanges } from '@kvorum/placement'
+import { resolvedByLog, resolvedByStamps, routeRanges } from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
 import { exactly } from '../calls/routing.js'
 import { hasState } from '../state/groupMachine.js'
@@ -41,12 +41,19 @@ export const revisionNeeded = (op: RangeOp | TxnOp, revision: Revision): Revisio
   op.kind === 'range' && op.revision > 0 ? Math.min(op.revision, revision) : revision
 
 /** The index at which everything up to the revision is applied; null: not known. */
-export function resolvedAt({ machine, reads }: Group, revision: Revision): Index | null {
+export function resolvedAt(
+  { stamps }: NodeState,
+  { machine, reads }: Group,
+  revision: Revision,
+): Index | null {
   const shard = machine.shard!
-  if (resolvedByLog(machine.revisions.transactions, shard.revision) >= revision) return machine.applied
+  const byLog = resolvedByLog(machine.revisions.transactions, shard.revision)
+  if (byLog >= revision || resolvedByStamps(stamps, byLog) >= revision) return machine.applied
   const { promised } = reads.resolution
-  return promised !== null && promised.revision >= revision && rangeCovers(promised.range, shard.range)
-    ? promised.index
+  if (promised === null || !rangeCovers(promised.range, shard.range)) return null
+  if (promised.revision >= revision) return promised.index
+  return resolvedByStamps(stamps, promised.revision) >= revision
+    ? Math.max(promised.index, machine.applied)
     : null
 }
 

@@ -42,7 +42,7 @@ export function answersSerializably(turn: Turn, call: Call): boolean {
 function resolve(turn: Turn, group: Group, read: Read): void {
   const { call, revision, needed, indices } = read
   if (indices === null || call.done) return
-  const index = resolvedAt(group, needed)
+  const index = resolvedAt(turn.state, group, needed)
   if (index === null)
     askPromise(turn, group, needed, (later, isPromised) => {
       if (isPromised) resolve(later, group, read)

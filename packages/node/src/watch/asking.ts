@@ -8,25 +8,47 @@ import {
 } from '@kvorum/model'
 import { openCall } from '../calls/calls.js'
 import { noteSeen } from '../state/headers.js'
-import type { Turn } from '../state/state.js'
+import type { NodeState, Turn } from '../state/state.js'
 import type { ShardHub } from './hub.js'
-import { mergingWants } from './merging.js'
+import { mergingWants, type Merging } from './merging.js'
 import { notePromise } from './news.js'
 
 /** Asks the leaders of shards to promise what the hubs wait for. Called once a turn. */
 export function askLeaders(turn: Turn, hubs: readonly ShardHub[]): void {
   const { hub } = turn.state
   const wanted = new Map<GroupId, Revision>()
+  hub.asking.due = Infinity
   for (const { merging } of hubs) {
     if (merging === null) continue
-    for (const { group, revision } of mergingWants(merging))
-      wanted.set(group, Math.max(revision, wanted.get(group) ?? 0))
+    const wants = mergingWants(merging)
+    if (waitsForGap(turn, merging, wants.length)) continue
+    for (const { group, revision } of wants) wanted.set(group, Math.max(revision, wanted.get(group) ?? 0))
   }
   for (const [group, revision] of wanted) {
     const { resolving, again } = hub.asking
     if (!resolving.has(group) && turn.now >= (again.get(group) ?? 0)) askLeader(turn, group, revision)
   }
 }
+
+/** About as many as a cluster can answer for in a millisecond. */
+const SHARDS_PER_MS = 10
+
+/**
+ * Concurrent writes to different shards reach a node slightly out of order, and the gaps close by themselves. A gap that a
+ * transaction or an unused revision leaves does not. So a hub waits for as long as asking would take, and then asks.
+ */
+function waitsForGap({ now, state }: Turn, merging: Merging, shards: number): boolean {
+  const { emitted } = merging.watch
+  if (shards === 0) merging.stalled = null
+  else if (merging.stalled?.emitted !== emitted) merging.stalled = { emitted, since: now }
+  const until = (merging.stalled?.since ?? now) + Math.floor(shards / SHARDS_PER_MS)
+  if (now >= until) return false
+  state.hub.asking.due = Math.min(state.hub.asking.due, until)
+  return true
+}
+
+export const nextAskOfWatchers = ({ hub }: NodeState): Millis =>
+  hub.merged.size === 0 ? Infinity : hub.asking.due
 
 function askLeader(turn: Turn, group: GroupId, revision: Revision): void {
   const { asking } = turn.state.hub

@@ -63,6 +63,8 @@ export interface Asking {
   readonly resolving: Set<GroupId>
   /** An earlier question had no answer: not before this. */
   readonly again: Map<GroupId, Millis>
+  /** When a hub stops waiting for a gap to be filled, and asks. */
+  due: Millis
   /** Who waits for the current revision; null: it was not asked for. */
   current: ((turn: Turn, revision: Revision) => void)[] | null
 }
@@ -152,7 +154,7 @@ export const createHub = (): Hub => ({
   stranded: [],
   wakeAt: 0,
   remote: { shards: new Map(), hubs: new Map(), looks: 0, hasNews: false, heard: new Set() },
-  asking: { resolving: new Set(), again: new Map(), current: null },
+  asking: { resolving: new Set(), again: new Map(), due: Infinity, current: null },
 })
 
 export const createShardHub = (

@@ -1,10 +1,10 @@
 import type { Epoch, GroupId, Index, PlacedEvents } from '@kvorum/model'
 import { joinEvents } from '@kvorum/machine'
-import { resolvedByLog, type Advance } from '@kvorum/placement'
-import type { Group, Turn } from '../state/state.js'
+import { resolvedByLog, resolvedByStamps, type Advance } from '@kvorum/placement'
+import type { Group, NodeState, Turn } from '../state/state.js'
 import { askLeaders } from './asking.js'
 import { isUnused, type ShardHub } from './hub.js'
-import { shardsOf } from './hubState.js'
+import { servedMachine, shardsOf } from './hubState.js'
 import { isOracleMode, leaveDense, nameOf } from './leaveDense.js'
 import { advanceMerging, loseEvents, splitMerging, takeMerged, type Merging } from './merging.js'
 import type { ShardNews } from './news.js'
@@ -22,6 +22,7 @@ import { placeStranded, strand } from './stranded.js'
  *            +------------- resolve <--------------+  what an event showed, the others are to resolve as well
  *
  * What a shard's log itself says about its events needs no promise, so a watch of one shard asks only for its progress.
+ * Nor do revisions that this node has applied in other shards, so a watch of several asks only where those have a gap.
  * A promise waits at its hub until this node's replica has applied its index, so a replica that lags behind delays
  * and leaves nothing out.
  */
@@ -102,10 +103,24 @@ function tellHub(turn: Turn, hub: ShardHub, merging: Merging, upTo: ReadonlyMap<
     loseEvents(merging, news?.lostUpTo ?? 0)
   }
   if (advances.size > 0) advanceMerging(merging, advances, turn.state.options.limits.recentEventsBytesMax)
+  if (upTo.size === 0) followStamps(turn.state, merging)
   // A compaction may have come from far ahead of what this hub's shards have seen: they are asked to follow.
   const compacted = shardsOf(turn, hub)?.compactRevision ?? 0
   merging.wanted = Math.max(merging.wanted, compacted)
   tellWatchers(turn, hub, merging)
+}
+
+/** Revisions that this node has seen go to other shards need no promise. */
+function followStamps(state: NodeState, merging: Merging): void {
+  const advances = new Map<GroupId, Advance<PlacedEvents>>()
+  for (const { group, stream } of merging.watch.streams) {
+    const revision = resolvedByStamps(state.stamps, stream.resolved)
+    const machine = revision > stream.resolved ? servedMachine(state, group) : null
+    if (machine === null) continue
+    const promised = [{ revision, index: machine.applied, epoch: stream.epoch }]
+    advances.set(group, { index: stream.applied, events: [], promised })
+  }
+  if (advances.size > 0) advanceMerging(merging, advances, state.options.limits.recentEventsBytesMax)
 }
 
 /** What this replica has resolved by what it has applied; nothing while that is not all that counts. */

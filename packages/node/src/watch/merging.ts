@@ -1,4 +1,4 @@
-import type { Epoch, GroupId, Revision, PlacedEvents } from '@kvorum/model'
+import type { Epoch, GroupId, Millis, Revision, PlacedEvents } from '@kvorum/model'
 import {
   emitMerged,
   newMergedWatch,
@@ -26,6 +26,8 @@ export interface Merging {
   wanted: Revision
   /** Of the watchers that want to be told now and then: what the oracle said they could be told. */
   progress: 'none' | 'asked' | Revision
+  /** Since when it has been unable to get past `emitted` (asking.ts); null: it lacks no promise. */
+  stalled: { readonly emitted: Revision; readonly since: Millis } | null
   /** What it was when a turn last found nothing to do for it (resting.ts); null: the next turn is to look. */
   rested: Pick<Merging, 'watch' | 'wanted'> | null
 }
@@ -44,6 +46,7 @@ export const createMerging = (
   lostUpTo: seen,
   wanted: seen,
   progress: 'none',
+  stalled: null,
   rested: null,
 })
 

@@ -19,5 +19,6 @@ export {
 } from './rows.js'
 export * from './split.js'
 export * from './stamping.js'
+export * from './stampRuns.js'
 export * from './stream.js'
 export * from './transactions.js'

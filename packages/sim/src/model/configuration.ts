@@ -123,6 +123,7 @@ export type Breach =
   | 'compactedUnresolved'
   | 'compactedReadServed'
   | 'snapshotTakenForEvents'
+  | 'transactionTakenForStamp'
   | 'restOfASplitNotWaitedFor'
   | 'answerNotKept'
   | 'sequenceAtAnyShard'

@@ -1,4 +1,4 @@
-import { ALL_KEYS, type GroupId } from '@kvorum/model'
+import { ALL_KEYS, type GroupId, type Revision } from '@kvorum/model'
 import type { MergedWatch } from '@kvorum/placement'
 import { askLeaders, COMPACT_RESOLVE, readAtLeader, readDrained, WATCH_RESOLVE } from './clientSteps.js'
 import { compactionResolved } from './compactSteps.js'
@@ -6,7 +6,7 @@ import { farPromised, isFarResolve } from './farWatch.js'
 import { holds, KEYS, keysIn } from './keys.js'
 import type { Emit } from './oracleSteps.js'
 import { must, tellAll, upTo } from './properties.js'
-import { applyEntry, rightHalf, splits } from './replica.js'
+import { applyEntry, rightHalf, splits, type Applied, type Entry } from './replica.js'
 import type { Context } from './rules.js'
 import { nameOf, setAgent } from './shardSteps.js'
 import {
@@ -132,7 +132,7 @@ function snapshotSteps(context: Context, world: World, watch: WatchWorld, emit: 
       const replicas = [...others, { group, applied: committed, replica: end }]
       replicas.sort((a, b) => a.group - b.group)
       const snapshots = here === undefined ? world.snapshots : world.snapshots - 1
-      const next = placed(context, { ...watch, replicas, stranded: true })
+      const next = placed(context, { ...watch, replicas, stamps: context.rules.NO_STAMPS, stranded: true })
       return come(context, { ...world, snapshots }, next)
     })
   }
@@ -186,11 +186,33 @@ function applyAtWatcher(context: Context, world: World, group: GroupId): World {
   if (!plan.watchByLog) return come(context, world, { ...watch, replicas, watch: seen })
   const revision = rules.resolvedByLog(replica.transactions, replica.highest)
   const known = rules.watchPromised(seen, group, { revision, index, epoch: replica.epoch })
-  return come(context, world, { ...watch, replicas, watch: known })
+  const stamp = stampOf(context, entry, applied)
+  const stamps = stamp === null ? watch.stamps : rules.stampApplied(watch.stamps, stamp)
+  return come(context, world, { ...watch, replicas, stamps, watch: known })
+}
+
+/** The revision of a single-shard write that was carried out. */
+function stampOf({ plan }: Context, entry: Entry, applied: Applied): Revision | null {
+  if (applied.kind === 'written' || applied.kind === 'leaseEnded')
+    return entry.kind === 'write' ? entry.stamp : null
+  const outcome = applied.kind === 'ended' ? applied.ended.outcome : null
+  return outcome?.kind === 'commit' && plan.breach === 'transactionTakenForStamp' ? outcome.revision : null
+}
+
+/** Every stream passes the revisions that follow what it has resolved, and that are applied here. */
+function followStamps({ rules }: Context, next: WatchWorld): WatchWorld {
+  let { watch } = next
+  for (const { group, stream } of watch.streams) {
+    const revision = rules.resolvedByStamps(next.stamps, stream.resolved)
+    if (revision > stream.resolved)
+      watch = rules.watchPromised(watch, group, { revision, index: stream.applied, epoch: stream.epoch })
+  }
+  return watch === next.watch ? next : { ...next, watch }
 }
 
 /** What the watcher may rely on now is told, and what can be emitted is. */
-function come(context: Context, world: World, next: WatchWorld): World {
+function come(context: Context, world: World, changed: WatchWorld): World {
+  const next = followStamps(context, changed)
   let told = world
   for (const { group, stream } of next.watch.streams)
     if (stream.resolved > (streamOf(world.watch!, group)?.resolved ?? 0))

@@ -160,6 +160,16 @@ const PROMISES: readonly Variant[] = [
     { transactions: [BOTH], writes: ['c'], watch: true, watchByLog: true },
     patch('resolving.js', 'Math.min(highest, ...prepared.map(({ after }) => after))', 'highest'),
   ),
+  patched(
+    'a replica passes a gap in the stamps that its node has applied',
+    { writes: ['a', 'x'], watch: true, watchByLog: true },
+    patch('stampRuns.js', 'lastAtOrBelow(runs, resolved + 1)', 'runs.length - 1'),
+  ),
+  breached(
+    "a transaction's revision is taken for a stamp",
+    { transactions: [BOTH], watch: true, watchByLog: true },
+    'transactionTakenForStamp',
+  ),
 ]
 
 const DRAINS: readonly Variant[] = [

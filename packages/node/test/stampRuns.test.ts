@@ -1,0 +1,70 @@
+import t from 'tap'
+import { utf8 } from '@kvorum/model'
+import { rangesBetween } from '@kvorum/placement'
+import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { ALL, get, pairs, put } from './requests.js'
+import { puts, revisionOf, threeShards } from './threeShards.js'
+import { seen, watch } from './watching.js'
+
+/** A node that has applied every revision up to some point needs no promise for them. */
+
+const SHARDS = 90
+const key = (n: number): string => `k${String(n).padStart(2, '0')}`
+
+/** A member that watches all keys of many shards, and the number of promises that have been asked of other members since. */
+function watched(): { cluster: MiniCluster; node: MiniNode; asked: () => number } {
+  const ranges = rangesBetween(Array.from({ length: SHARDS - 1 }, (_, i) => utf8(key(i + 1))))
+  const cluster = new MiniCluster({ ranges, oracle: true })
+  cluster.until(() => ranges.every((_, i) => cluster.leaderOf(i + 1) !== undefined))
+  const node = cluster.nodes.find(other => other !== cluster.leaderOf(1))!
+  watch(node, 1)
+  cluster.ask(node, put('first', '1'))
+  cluster.until(() => seen(node, 1).length === 1)
+  let asked = 0
+  cluster.isLost = parcel => {
+    if (parcel.kind === 'request' && parcel.request.kind === 'resolve') asked++
+    return false
+  }
+  return { cluster, node, asked: () => asked }
+}
+
+t.test('A watch of many shards asks no leader about puts, whether they come alone or together', async t => {
+  const { cluster, node, asked } = watched()
+  for (let n = 0; n < 5; n++) cluster.ask(node, put(key(7 * n), 'alone'))
+  for (let n = 0; n < 30; n++) {
+    cluster.nodes[n % 3]!.request(put(key(3 * n), 'together'))
+    cluster.run(1)
+  }
+  cluster.until(() => seen(node, 1).length === 36)
+  const revisions = seen(node, 1).map(event => parseInt(event))
+  t.strictSame(
+    revisions,
+    revisions.map((_, i) => revisions[0]! + i),
+  )
+  t.equal(asked(), 0)
+})
+
+t.test('It asks about a transaction over two shards, and not about the puts after it', async t => {
+  const { cluster, node, asked } = watched()
+  const revision = revisionOf(cluster.ask(node, puts(key(1), key(2))))
+  cluster.until(() => seen(node, 1).length > 1)
+  t.strictSame(seen(node, 1).slice(1), [`${revision} k01=1`, `${revision} k02=1`])
+  const before = asked()
+  t.ok(before > 0 && before <= SHARDS)
+  cluster.ask(node, put(key(3), '1'))
+  cluster.until(() => seen(node, 1).length === 4)
+  t.equal(asked(), before)
+})
+
+t.test(
+  'A member that is cut off right after a put still serves a serializable read of all shards',
+  async t => {
+    const cluster = threeShards()
+    const [node, ...others] = cluster.nodes as [MiniNode, ...MiniNode[]]
+    const write = (name: string): string => `${name}=1@${revisionOf(cluster.ask(node, put(name, '1')))}`
+    const written = ['a', 'k', 'x', 'y'].map(write)
+    cluster.run(20)
+    for (const other of others) other.kill()
+    t.strictSame(pairs(cluster.ask(node, get(ALL, true))), written)
+  },
+)
