@@ -943,6 +943,7 @@ export interface OpenSessionResponse {
 
 export interface ListShardsRequest {
   readonly serializable: boolean
+  readonly leaders_only: boolean
 }
 
 export interface ListShardsResponse {

@@ -50,7 +50,7 @@ export class Leaders {
   #fetchedAt = -Infinity
   #pauseMs = DOUBT_MS
   #isFetching = false
-  /** Nobody tells, and this will not change. */
+  /** The servers are of a release that tells only root. */
   #isSecret = false
 
   constructor(endpoints: Endpoints, ask: Ask, clock: Clock) {
@@ -133,7 +133,7 @@ export class Leaders {
 
   async #mapFrom({ target, leader, term }: Met): Promise<LedIn> {
     try {
-      const { shards } = await this.#ask(target, METHODS.shardList, {})
+      const { shards } = await this.#ask(target, METHODS.shardList, { leaders_only: true })
       return { led: shards.map(toLed), term }
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error

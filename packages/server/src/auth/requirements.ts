@@ -106,7 +106,7 @@ export const REQUIREMENTS: { readonly [Name in RpcName]: RequirementRow<Name> } 
   // Where shards begin and end are keys.
   'kvorum.v1.Report/Cluster': root,
   'kvorum.v1.Report/Events': root,
-  'kvorum.v1.Shard/List': root,
+  'kvorum.v1.Shard/List': ({ leaders_only }) => (leaders_only ? user() : root()),
   'kvorum.v1.Shard/Split': root,
   'kvorum.v1.Shard/Merge': root,
   'kvorum.v1.Shard/Move': root,

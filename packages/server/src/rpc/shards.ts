@@ -6,15 +6,17 @@ import { toShardDescription, toShardNode, toShardStep } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { requestOptions } from '../edge/requestOptions.js'
 import { clusterHeader } from './cluster.js'
-import type { Call, Unary } from './handler.js'
+import type { Call, ResponseOf, Unary } from './handler.js'
+import { leadersFor } from './shardLeaders.js'
 
 /**
  * How an operator sees and changes shards. A change is one command of the meta group, which refuses what cannot be:
  * what this member knew when it asked may be old by then, and nothing is half done.
  */
-export const shardList: Unary<'kvorum.v1.Shard/List'> = async (edge, { serializable }, call) => {
-  const view = serializable ? await shardsOf(edge, call, false) : await withLeaders(edge, call)
+export const shardList: Unary<'kvorum.v1.Shard/List'> = async (edge, request, call) => {
+  const view = request.serializable ? await shardsOf(edge, call, false) : await withLeaders(edge, call)
   if (!view.ok) return view
+  if (request.leaders_only) return listLeaders(edge, view.value, call)
   const { mapVersion, replicas, shards, nodes } = view.value
   return ok({
     header: clusterHeader(edge),
@@ -22,6 +24,20 @@ export const shardList: Unary<'kvorum.v1.Shard/List'> = async (edge, { serializa
     replicas,
     shards: shards.map(toShardDescription),
     nodes: nodes.map(toShardNode),
+  })
+}
+
+async function listLeaders(
+  edge: Edge,
+  { shards }: ShardsView,
+  call: Call,
+): Promise<Result<ResponseOf<'kvorum.v1.Shard/List'>>> {
+  const decision = await edge.auth.decide(edge.unguarded, call.meta, { kind: 'user' })
+  if (!decision.ok) return decision
+  const led = leadersFor(shards, decision.value.rights)
+  return ok({
+    header: clusterHeader(edge),
+    shards: led.map(({ start, leader }) => ({ start, leader_id: leader })),
   })
 }
 
