@@ -5,17 +5,19 @@ import { manyLeases } from './big/leases.js'
 import { longLogs } from './big/logs.js'
 import { quietWatchers } from './big/quietWatchers.js'
 import { manyWatchers } from './big/watchers.js'
+import { wideWatch } from './big/wideWatch.js'
 import { Clusters } from './clusters.js'
 import { machineLine } from './machine.js'
 import { positive } from './options.js'
 
 /** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers, prefixes, leases, history or logs
+  --only NAME        keys, watchers, prefixes, shards, leases, history or logs
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
   --prefixes N       with a watcher each, compared with a tenth of them (10000)
+  --shards N         that one watcher covers, compared with a tenth of them (1000)
   --leases N         that end within a second, compared with a tenth of them (100000)
   --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)
   --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)`
@@ -26,6 +28,7 @@ const { values } = parseArgs({
     keys: { type: 'string', default: '10000000' },
     watchers: { type: 'string', default: '10000' },
     prefixes: { type: 'string', default: '10000' },
+    shards: { type: 'string', default: '1000' },
     leases: { type: 'string', default: '100000' },
     history: { type: 'string', default: '500000' },
     logs: { type: 'string', default: '600000' },
@@ -36,13 +39,14 @@ const { values } = parseArgs({
 const TRIALS = {
   watchers: manyWatchers,
   prefixes: quietWatchers,
+  shards: wideWatch,
   leases: manyLeases,
   history: longHistory,
   logs: longLogs,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
 }
 
-const names = (['watchers', 'prefixes', 'leases', 'history', 'logs', 'keys'] as const).filter(
+const names = (['watchers', 'prefixes', 'shards', 'leases', 'history', 'logs', 'keys'] as const).filter(
   name => name === (values.only ?? name),
 )
 if (values.help || names.length === 0) {
