@@ -159,8 +159,8 @@ export const LIMITS = {
   historyMsMax: 120_000,
   /** Questions of other nodes that wait for one shard; each node has two under way at most. */
   followsPerShardMax: 1_024,
-  /** Runs of consecutive revisions that a node remembers having applied. Each gap between them begins another. */
-  stampRunsMax: 256,
+  /** Runs of consecutive revisions that a node remembers having applied; the same for transactions that it has applied in part. */
+  accountedMax: 256,
 
   /** Shards of a cluster, and operations on shards that are under way. */
   shardsMax: 4_096,

@@ -25,13 +25,14 @@ import {
   type OverlaySnapshot,
 } from '@kvorum/machine'
 import {
+  accountEnd,
+  accountWrite,
   applyMetaCommand,
   authWrites,
   decodeMetaCommand,
   encodeMetaState,
   META_ROW,
   metaAuthRevision,
-  stampApplied,
 } from '@kvorum/placement'
 import { committedEntries, decodeConfig } from '@kvorum/raft'
 import { answerCall, failCall, type Call } from '../calls/calls.js'
@@ -415,7 +416,7 @@ function entryApplied(
   if (machine.kind === 'shard') {
     const behind = outcome.kind === 'again' ? outcome.behind : null
     revisionEntryApplied(turn, group, entry, stampIn(pending), behind)
-    if (outcome.kind === 'worked' && applied?.result.ok === true) noteStamp(turn.state, pending)
+    if (outcome.kind === 'worked' && applied?.result.ok === true) account(turn.state, group, pending)
   }
   if (applied !== null && applied.changed) publish(turn, group, applied.revision, applied.events)
   if (command !== null && (command.kind === 'leaseGrant' || command.kind === 'leaseRevoke')) {
@@ -446,9 +447,10 @@ function stampIn({ command, header }: Pending): Revision | null {
   return header?.stamp ?? null
 }
 
-/** A transaction's revision is in its outcome, not in the header, so it is not counted. */
-function noteStamp(state: NodeState, { header }: Pending): void {
-  if (header?.stamp !== undefined) state.stamps = stampApplied(state.stamps, header.stamp)
+/** For an entry that was carried out. One that was refused leaves a gap. */
+function account(state: NodeState, { id }: Group, { header, commits }: Pending): void {
+  if (commits !== null) state.accounted = accountEnd(state.accounted, id, commits)
+  else if (header?.stamp !== undefined) state.accounted = accountWrite(state.accounted, header.stamp)
 }
 
 function answerProposal(

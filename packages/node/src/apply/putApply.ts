@@ -1,6 +1,6 @@
 import { pointRange, type Entry, type PlainPut, type Reply } from '@kvorum/model'
 import { putAtOnce } from '@kvorum/machine'
-import { locksOn, locksOnSequence, stampApplied, type Transactions } from '@kvorum/placement'
+import { locksOn, locksOnSequence, accountWrite, type Transactions } from '@kvorum/placement'
 import { answerPlainly } from '../calls/calls.js'
 import { armLeases } from '../leases/leases.js'
 import type { Group, Turn } from '../state/state.js'
@@ -32,7 +32,7 @@ export function applyPut(turn: Turn, group: Group, entry: Entry, put: PlainPut):
   if (raft !== null && raft.role === 'leader' && entry.term === raft.term) armLeases(turn, group)
   if (stamp !== null) {
     revisionEntryApplied(turn, group, entry, stamp, null)
-    state.stamps = stampApplied(state.stamps, stamp)
+    state.accounted = accountWrite(state.accounted, stamp)
     noteApplied(turn, group, stamp, isWatched ? { revision: stamp, events, positions: ONLY_OPERATION } : null)
   } else if (hub !== undefined) publishPut(turn, hub, shard.revision, events)
   const proposal = group.proposals.get(entry.index)

@@ -118,6 +118,7 @@ export function* applyShardEntry(
       transaction.entry,
     )
     pending.endsLease = transaction.endsLease
+    pending.commits = transaction.commits
     return { kind: 'worked', worked }
   }
   const stamp = header?.stamp ?? null

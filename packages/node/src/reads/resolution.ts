@@ -8,7 +8,7 @@ import {
   type Revision,
   type TxnOp,
 } from '@kvorum/model'
-import { resolvedByLog, resolvedByStamps, routeRanges } from '@kvorum/placement'
+import { resolvedByLog, resolvedByNode, routeRanges } from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
 import { exactly } from '../calls/routing.js'
 import { hasState } from '../state/groupMachine.js'
@@ -42,17 +42,17 @@ export const revisionNeeded = (op: RangeOp | TxnOp, revision: Revision): Revisio
 
 /** The index at which everything up to the revision is applied; null: not known. */
 export function resolvedAt(
-  { stamps }: NodeState,
+  { accounted }: NodeState,
   { machine, reads }: Group,
   revision: Revision,
 ): Index | null {
   const shard = machine.shard!
   const byLog = resolvedByLog(machine.revisions.transactions, shard.revision)
-  if (byLog >= revision || resolvedByStamps(stamps, byLog) >= revision) return machine.applied
+  if (byLog >= revision || resolvedByNode(accounted, byLog) >= revision) return machine.applied
   const { promised } = reads.resolution
   if (promised === null || !rangeCovers(promised.range, shard.range)) return null
   if (promised.revision >= revision) return promised.index
-  return resolvedByStamps(stamps, promised.revision) >= revision
+  return resolvedByNode(accounted, promised.revision) >= revision
     ? Math.max(promised.index, machine.applied)
     : null
 }

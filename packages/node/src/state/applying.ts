@@ -15,7 +15,7 @@ import {
   type Term,
 } from '@kvorum/model'
 import type { Machine, Prefetched, Worked } from '@kvorum/machine'
-import { decodeMetaCommand, metaCommandLevel } from '@kvorum/placement'
+import { decodeMetaCommand, metaCommandLevel, type Ended } from '@kvorum/placement'
 
 /**
  * Committed entries on their way into the state machine.
@@ -49,6 +49,8 @@ export class Pending {
   prefetched: Prefetched | null = null
   /** The lease that it ended, as it turned out when it was carried out; null: none. */
   endsLease: LeaseId | null = null
+  /** The same for the transaction that it committed. */
+  commits: Ended | null = null
   /** The frozen shard that it absorbs; null: none. */
   right: Machine | null = null
   #decoded: Decoded | null

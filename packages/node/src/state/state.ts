@@ -14,7 +14,7 @@ import type {
 } from '@kvorum/model'
 import type { OperationCounts, Overlay } from '@kvorum/machine'
 import type { Message, Raft } from '@kvorum/raft'
-import type { LeaderRevisions, ShardMap, SplitOperation, StampRuns } from '@kvorum/placement'
+import type { Accounted, LeaderRevisions, ShardMap, SplitOperation } from '@kvorum/placement'
 import type { Beats } from '../beats.js'
 import type { AuthFences } from '../calls/authFences.js'
 import type { Call, Calls } from '../calls/calls.js'
@@ -80,7 +80,7 @@ export interface NodeState {
   readonly identity: BootIdentity
   readonly groups: Map<GroupId, Group>
   readonly seen: Seen
-  stamps: StampRuns
+  accounted: Accounted
   /** Fetches, views, read rounds and the like, each unique in this node's life. */
   nextId: number
   draining: boolean

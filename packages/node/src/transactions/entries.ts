@@ -73,6 +73,8 @@ export interface TransactionNews {
   readonly entry: TransactionEntry
   /** The lease that it ends; null: none. */
   readonly endsLease: LeaseId | null
+  /** The transaction that it commits in this shard; null: none. */
+  readonly commits: Ended | null
 }
 
 /** Not applied: the leader proposes it again when these are over. */
@@ -102,7 +104,7 @@ export function transactionEntry(
   }
 }
 
-const plain = (entry: TransactionEntry): TransactionNews => ({ entry, endsLease: null })
+const plain = (entry: TransactionEntry): TransactionNews => ({ entry, endsLease: null, commits: null })
 
 /** The lease whose end the entry prepares: its keys are to be looked up, for their locks. */
 export function leaseToLock(command: TransactionCommand): LeaseId | null {
@@ -265,7 +267,7 @@ function endEntry(machine: GroupMachine, ended: Ended, id: TransactionId): Trans
     return plain(remembering(machine, state, note(reply)))
   const entry = remembering(machine, state, carryOut(released, outcome, reply, id))
   const { leases, ends } = released.leaseLocks
-  return { entry, endsLease: ends ? (leases[0] ?? null) : null }
+  return { entry, endsLease: ends ? (leases[0] ?? null) : null, commits: ended }
 }
 
 /** What the home of a session keeps with the record, if it is this one that stands. */

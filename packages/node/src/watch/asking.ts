@@ -34,8 +34,8 @@ export function askLeaders(turn: Turn, hubs: readonly ShardHub[]): void {
 const SHARDS_PER_MS = 10
 
 /**
- * Concurrent writes to different shards reach a node slightly out of order, and the gaps close by themselves. A gap that a
- * transaction or an unused revision leaves does not. So a hub waits for as long as asking would take, and then asks.
+ * Concurrent writes to different shards reach a node slightly out of order, and the gaps close by themselves. A gap that an
+ * unused revision or a shard on other nodes leaves does not. So a hub waits for as long as asking would take, and then asks.
  */
 function waitsForGap({ now, state }: Turn, merging: Merging, shards: number): boolean {
   const { emitted } = merging.watch

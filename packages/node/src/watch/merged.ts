@@ -1,6 +1,6 @@
 import type { Epoch, GroupId, Index, PlacedEvents } from '@kvorum/model'
 import { joinEvents } from '@kvorum/machine'
-import { resolvedByLog, resolvedByStamps, type Advance } from '@kvorum/placement'
+import { resolvedByLog, resolvedByNode, type Advance } from '@kvorum/placement'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { askLeaders } from './asking.js'
 import { isUnused, type ShardHub } from './hub.js'
@@ -103,7 +103,7 @@ function tellHub(turn: Turn, hub: ShardHub, merging: Merging, upTo: ReadonlyMap<
     loseEvents(merging, news?.lostUpTo ?? 0)
   }
   if (advances.size > 0) advanceMerging(merging, advances, turn.state.options.limits.recentEventsBytesMax)
-  if (upTo.size === 0) followStamps(turn.state, merging)
+  if (upTo.size === 0) passAccounted(turn.state, merging)
   // A compaction may have come from far ahead of what this hub's shards have seen: they are asked to follow.
   const compacted = shardsOf(turn, hub)?.compactRevision ?? 0
   merging.wanted = Math.max(merging.wanted, compacted)
@@ -111,10 +111,10 @@ function tellHub(turn: Turn, hub: ShardHub, merging: Merging, upTo: ReadonlyMap<
 }
 
 /** Revisions that this node has seen go to other shards need no promise. */
-function followStamps(state: NodeState, merging: Merging): void {
+function passAccounted(state: NodeState, merging: Merging): void {
   const advances = new Map<GroupId, Advance<PlacedEvents>>()
   for (const { group, stream } of merging.watch.streams) {
-    const revision = resolvedByStamps(state.stamps, stream.resolved)
+    const revision = resolvedByNode(state.accounted, stream.resolved)
     const machine = revision > stream.resolved ? servedMachine(state, group) : null
     if (machine === null) continue
     const promised = [{ revision, index: machine.applied, epoch: stream.epoch }]

@@ -1,3 +1,4 @@
+export * from './accounted.js'
 export * from './coordinator.js'
 export * from './denseSwitch.js'
 export * from './draining.js'
@@ -19,6 +20,5 @@ export {
 } from './rows.js'
 export * from './split.js'
 export * from './stamping.js'
-export * from './stampRuns.js'
 export * from './stream.js'
 export * from './transactions.js'

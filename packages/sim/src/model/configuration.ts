@@ -123,7 +123,6 @@ export type Breach =
   | 'compactedUnresolved'
   | 'compactedReadServed'
   | 'snapshotTakenForEvents'
-  | 'transactionTakenForStamp'
   | 'restOfASplitNotWaitedFor'
   | 'answerNotKept'
   | 'sequenceAtAnyShard'

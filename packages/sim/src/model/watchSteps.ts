@@ -1,5 +1,5 @@
-import { ALL_KEYS, type GroupId, type Revision } from '@kvorum/model'
-import type { MergedWatch } from '@kvorum/placement'
+import { ALL_KEYS, type GroupId } from '@kvorum/model'
+import type { Accounted, MergedWatch } from '@kvorum/placement'
 import { askLeaders, COMPACT_RESOLVE, readAtLeader, readDrained, WATCH_RESOLVE } from './clientSteps.js'
 import { compactionResolved } from './compactSteps.js'
 import { farPromised, isFarResolve } from './farWatch.js'
@@ -132,7 +132,12 @@ function snapshotSteps(context: Context, world: World, watch: WatchWorld, emit: 
       const replicas = [...others, { group, applied: committed, replica: end }]
       replicas.sort((a, b) => a.group - b.group)
       const snapshots = here === undefined ? world.snapshots : world.snapshots - 1
-      const next = placed(context, { ...watch, replicas, stamps: context.rules.NO_STAMPS, stranded: true })
+      const next = placed(context, {
+        ...watch,
+        replicas,
+        accounted: context.rules.NONE_ACCOUNTED,
+        stranded: true,
+      })
       return come(context, { ...world, snapshots }, next)
     })
   }
@@ -186,24 +191,29 @@ function applyAtWatcher(context: Context, world: World, group: GroupId): World {
   if (!plan.watchByLog) return come(context, world, { ...watch, replicas, watch: seen })
   const revision = rules.resolvedByLog(replica.transactions, replica.highest)
   const known = rules.watchPromised(seen, group, { revision, index, epoch: replica.epoch })
-  const stamp = stampOf(context, entry, applied)
-  const stamps = stamp === null ? watch.stamps : rules.stampApplied(watch.stamps, stamp)
-  return come(context, world, { ...watch, replicas, stamps, watch: known })
+  const accounted = account(context, watch.accounted, group, entry, applied)
+  return come(context, world, { ...watch, replicas, accounted, watch: known })
 }
 
-/** The revision of a single-shard write that was carried out. */
-function stampOf({ plan }: Context, entry: Entry, applied: Applied): Revision | null {
-  if (applied.kind === 'written' || applied.kind === 'leaseEnded')
-    return entry.kind === 'write' ? entry.stamp : null
-  const outcome = applied.kind === 'ended' ? applied.ended.outcome : null
-  return outcome?.kind === 'commit' && plan.breach === 'transactionTakenForStamp' ? outcome.revision : null
+function account(
+  { rules }: Context,
+  before: Accounted,
+  group: GroupId,
+  entry: Entry,
+  applied: Applied,
+): Accounted {
+  if (applied.kind === 'ended') return rules.accountEnd(before, group, applied.ended)
+  const isCarriedOut = applied.kind === 'written' || applied.kind === 'leaseEnded'
+  return isCarriedOut && entry.kind === 'write' && entry.stamp !== null
+    ? rules.accountWrite(before, entry.stamp)
+    : before
 }
 
 /** Every stream passes the revisions that follow what it has resolved, and that are applied here. */
-function followStamps({ rules }: Context, next: WatchWorld): WatchWorld {
+function passAccounted({ rules }: Context, next: WatchWorld): WatchWorld {
   let { watch } = next
   for (const { group, stream } of watch.streams) {
-    const revision = rules.resolvedByStamps(next.stamps, stream.resolved)
+    const revision = rules.resolvedByNode(next.accounted, stream.resolved)
     if (revision > stream.resolved)
       watch = rules.watchPromised(watch, group, { revision, index: stream.applied, epoch: stream.epoch })
   }
@@ -212,7 +222,7 @@ function followStamps({ rules }: Context, next: WatchWorld): WatchWorld {
 
 /** What the watcher may rely on now is told, and what can be emitted is. */
 function come(context: Context, world: World, changed: WatchWorld): World {
-  const next = followStamps(context, changed)
+  const next = passAccounted(context, changed)
   let told = world
   for (const { group, stream } of next.watch.streams)
     if (stream.resolved > (streamOf(world.watch!, group)?.resolved ?? 0))

@@ -8,6 +8,7 @@ import {
   type TransactionPrepare,
 } from '@kvorum/model'
 import type {
+  Accounted,
   Coordinator,
   CoordinatorOrder,
   LeaderRevisions,
@@ -16,7 +17,6 @@ import type {
   OracleAnswer,
   Promised,
   ResolvedStream,
-  StampRuns,
 } from '@kvorum/placement'
 import type { Configuration, PlannedWork } from './configuration.js'
 import { beginFarWatch, type FarWatch } from './farWorld.js'
@@ -137,8 +137,7 @@ export interface WatchWorld {
   /** The watcher's node has a replica of every shard, none of them a leader's. */
   readonly replicas: readonly WatcherReplica[]
   readonly inbox: readonly { readonly group: GroupId; readonly promised: Omit<Promised, 'epoch'> }[]
-  /** Of the writes that these replicas have carried out. */
-  readonly stamps: StampRuns
+  readonly accounted: Accounted
   readonly delivered: number
   /** The client knows everything up to this. */
   readonly told: Revision
@@ -271,7 +270,7 @@ function initialWatch(rules: Rules, shards: readonly Shard[]): WatchWorld {
     ),
     replicas: shards.map(({ group, end }) => ({ group, applied: 0, replica: end })),
     inbox: [],
-    stamps: rules.NO_STAMPS,
+    accounted: rules.NONE_ACCOUNTED,
     delivered: 0,
     told: 0,
     lostUpTo: 0,

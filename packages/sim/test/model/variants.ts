@@ -161,14 +161,19 @@ const PROMISES: readonly Variant[] = [
     patch('resolving.js', 'Math.min(highest, ...prepared.map(({ after }) => after))', 'highest'),
   ),
   patched(
-    'a replica passes a gap in the stamps that its node has applied',
+    'a replica passes a gap in the revisions that its node has applied',
     { writes: ['a', 'x'], watch: true, watchByLog: true },
-    patch('stampRuns.js', 'lastAtOrBelow(runs, resolved + 1)', 'runs.length - 1'),
+    patch('accounted.js', 'lastAtOrBelow(runs, resolved + 1)', 'runs.length - 1'),
   ),
-  breached(
-    "a transaction's revision is taken for a stamp",
+  patched(
+    'a transaction is accounted for when one of its shards has applied it',
     { transactions: [BOTH], watch: true, watchByLog: true },
-    'transactionTakenForStamp',
+    patch('accounted.js', 'shards.every(', 'shards.some('),
+  ),
+  patched(
+    'a transaction is accounted for without its heirs',
+    { transactions: [HALVES], splits: [split('b')], watch: true, watchByLog: true },
+    patch('accounted.js', '[...before.shards, ...heirs]', 'before.shards'),
   ),
 ]
 

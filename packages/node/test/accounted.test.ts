@@ -44,15 +44,23 @@ t.test('A watch of many shards asks no leader about puts, whether they come alon
   t.equal(asked(), 0)
 })
 
-t.test('It asks about a transaction over two shards, and not about the puts after it', async t => {
+t.test('Nor does it about a transaction over two shards', async t => {
   const { cluster, node, asked } = watched()
   const revision = revisionOf(cluster.ask(node, puts(key(1), key(2))))
   cluster.until(() => seen(node, 1).length > 1)
   t.strictSame(seen(node, 1).slice(1), [`${revision} k01=1`, `${revision} k02=1`])
+  t.equal(asked(), 0)
+})
+
+t.test('It asks each shard once about a revision that was never used', async t => {
+  const { cluster, node, asked } = watched()
+  t.ok(cluster.ask(node, { kind: 'oracle', ask: { kind: 'alloc', count: 1 } }).ok)
+  cluster.ask(node, put(key(2), '1'))
+  cluster.until(() => seen(node, 1).length === 2)
   const before = asked()
   t.ok(before > 0 && before <= SHARDS)
   cluster.ask(node, put(key(3), '1'))
-  cluster.until(() => seen(node, 1).length === 4)
+  cluster.until(() => seen(node, 1).length === 3)
   t.equal(asked(), before)
 })
 

@@ -1,0 +1,81 @@
+import { LIMITS, type GroupId, type Revision } from '@kvorum/model'
+import type { Ended } from './transactions.js'
+
+/**
+ * The revisions that one node has applied completely, in whichever of its replicas. The oracle hands out no revision twice, so
+ * nothing else can come at one of these, in any shard.
+ */
+export interface Accounted {
+  /** Lowest first, with a gap after each. */
+  readonly runs: readonly Run[]
+  /** Transactions that only some of their shards have applied on this node, oldest first. */
+  readonly partial: readonly PartlyApplied[]
+}
+
+interface Run {
+  readonly first: Revision
+  readonly last: Revision
+}
+
+interface PartlyApplied {
+  readonly revision: Revision
+  /** The participants, and the heirs that are known so far. */
+  readonly shards: readonly GroupId[]
+  readonly applied: readonly GroupId[]
+}
+
+/** Also what is left when a replica gets a new state: that may be from before a split whose right half applied some of them. */
+export const NONE_ACCOUNTED: Accounted = { runs: [], partial: [] }
+
+/** A write to one shard was carried out at its stamp. */
+export const accountWrite = ({ runs, partial }: Accounted, stamp: Revision): Accounted => ({
+  runs: withRevision(runs, stamp),
+  partial,
+})
+
+/** A transaction has ended in `group`. Its revision is accounted for once it has in all participants and their heirs. */
+export function accountEnd(accounted: Accounted, group: GroupId, ended: Omit<Ended, 'state'>): Accounted {
+  const { released, outcome, heirs } = ended
+  if (released === null || outcome?.kind !== 'commit') return accounted
+  const { runs, partial } = accounted
+  const { revision } = outcome
+  const at = partial.findLastIndex(other => other.revision === revision)
+  const before = at < 0 ? { shards: released.participants, applied: [] } : partial[at]!
+  const shards = [...before.shards, ...heirs]
+  const applied = [...before.applied, group]
+  const others = at < 0 ? partial : partial.toSpliced(at, 1)
+  return shards.every(shard => applied.includes(shard))
+    ? { runs: withRevision(runs, revision), partial: others }
+    : { runs, partial: bounded([...others, { revision, shards, applied }]) }
+}
+
+/**
+ * How far a replica of this node is resolved, given that it is resolved up to `resolved`: to the end of the run that follows. It
+ * stops at a gap, where a write may still come.
+ */
+export function resolvedByNode({ runs }: Accounted, resolved: Revision): Revision {
+  const at = lastAtOrBelow(runs, resolved + 1)
+  return at < 0 ? resolved : Math.max(resolved, runs[at]!.last)
+}
+
+function withRevision(runs: readonly Run[], revision: Revision): readonly Run[] {
+  const at = lastAtOrBelow(runs, revision)
+  const below = at < 0 ? undefined : runs[at]
+  const above = runs[at + 1]
+  if (below !== undefined && below.last >= revision) return runs
+  const joinsBelow = below?.last === revision - 1
+  const joinsAbove = above?.first === revision + 1
+  const run = { first: joinsBelow ? below.first : revision, last: joinsAbove ? above.last : revision }
+  return bounded(runs.toSpliced(joinsBelow ? at : at + 1, Number(joinsBelow) + Number(joinsAbove), run))
+}
+
+/** Searches from the end, where nearly all revisions are that anybody asks about. */
+function lastAtOrBelow(runs: readonly Run[], revision: Revision): number {
+  let at = runs.length - 1
+  while (at >= 0 && runs[at]!.first > revision) at--
+  return at
+}
+
+/** Forgetting is safe: it leaves a gap, and a shard asks its leader about that. */
+const bounded = <Item>(items: readonly Item[]): readonly Item[] =>
+  items.length > LIMITS.accountedMax ? items.slice(1) : items
