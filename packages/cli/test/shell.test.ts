@@ -1,9 +1,10 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import t from 'tap'
 import { run } from '#src/run.js'
 import { hasSecret, openHistory } from '#src/shell/history.js'
-import type { Prompt, Typed } from '#src/shell/prompt.js'
+import { createPrompt, type Prompt, type Typed } from '#src/shell/prompt.js'
 import { quoteWord, splitLine } from '#src/shell/words.js'
 import { pair, record } from './fakes.js'
 
@@ -198,4 +199,29 @@ t.test('the input of a misspelt txn, or of a here-document, is not run as comman
   }
   for (const first of ['gte k', 'exprot', 'import < file'])
     t.strictSame(await requestsAfter(`${first}\nget k`), ['Range'], `the shell continues after ${first}`)
+})
+
+t.test('Ctrl-C during a command discards the rest of a paste', async t => {
+  const keyboard = new PassThrough()
+  const prompt = createPrompt(keyboard as never, new PassThrough().resume() as never)
+  const listeners = new Set<() => void>()
+  const onInterrupt = (listener: () => void): (() => void) => {
+    listeners.add(listener)
+    return () => void listeners.delete(listener)
+  }
+  const { io, calls } = record()
+  const connect: typeof io.connect = async options => ({
+    ...(await io.connect(options)),
+    watch: () => {
+      for (const listener of listeners) listener()
+      keyboard.write('get a\rget b\rexit\r')
+      throw new Error('closed')
+    },
+  })
+  keyboard.write('put k v\rwatch k\rdel k\rdel --prefix k')
+  await run({ ...io, prompt, onInterrupt, connect }, ['shell', '--history='])
+  t.strictSame(
+    calls.map(({ name }) => name.replace('etcdserverpb.KV/', '')),
+    ['Put', 'Range', 'Range'],
+  )
 })

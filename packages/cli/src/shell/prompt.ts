@@ -5,6 +5,8 @@ export interface Question {
   readonly prompt: string
   /** The newest first. */
   readonly history: readonly string[]
+  /** Discards what is left of a paste, as a terminal does with its unread input after Ctrl-C. */
+  readonly discardsPasted?: boolean
   /** What can stand in the place of the end of `line`: of what was typed up to the cursor. */
   readonly complete: (line: string) => Promise<[candidates: string[], replaced: string]>
 }
@@ -22,7 +24,11 @@ export type Prompt = (question: Question) => Promise<Typed>
 export function createPrompt(input: NodeJS.ReadStream, output: NodeJS.WriteStream): Prompt {
   const pasted: Typed[] = []
   let begun = ''
-  return ({ prompt, history, complete }) => {
+  return ({ prompt, history, discardsPasted = false, complete }) => {
+    if (discardsPasted) {
+      pasted.length = 0
+      begun = ''
+    }
     const next = pasted.shift()
     if (next !== undefined) return Promise.resolve(next)
     return new Promise(resolve => {

@@ -78,13 +78,15 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
     connect: connectionFor(io.env, options => connections.connect(options)),
     timeoutMs,
   }
-  let begun = ''
+  let [begun, wasStopped] = ['', false]
   for (;;) {
     const typed = await prompt({
       prompt: begun === '' ? PROMPT : MORE,
       history: history.lines,
+      discardsPasted: wasStopped,
       complete: line => completeLine(completer, line),
     })
+    wasStopped = false
     if (typed.kind === 'ended' && begun === '') break
     if (typed.kind !== 'line') {
       io.say('')
@@ -101,7 +103,8 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
     if (split.kind !== 'words') continue
     const words = split.words.map(({ text }) => text)
     history.add(line, words)
-    if ((await runTyped(shell, prompt, words)) === LEFT) return DONE
+    const forget = io.onInterrupt(() => (wasStopped = true))
+    if ((await runTyped(shell, prompt, words).finally(forget)) === LEFT) return DONE
   }
   io.say('')
   return DONE
