@@ -37,6 +37,7 @@ import { txn } from './commands/txn.js'
 import { userCommands } from './commands/user.js'
 import { version, VERSION } from './commands/version.js'
 import { watch } from './commands/watch.js'
+import { Explained } from './explained.js'
 import type { Io } from './io.js'
 import { flagsLast } from './leadingFlags.js'
 
@@ -110,11 +111,17 @@ export async function run(io: Io, given: readonly string[]): Promise<number> {
   try {
     return await command.execute(io, argv.slice(command.name.split(' ').length))
   } catch (error) {
-    io.say(`Error: ${error instanceof Error ? error.message : String(error)}`)
-    const more = effectOf(error) ?? ADVICE[String(codeOf(error))]
-    if (more !== undefined) io.say(more)
-    return codeOf(error) === 'ERR_KV_AUTH_FAILED' ? NOT_LET_IN : FAILED
+    return report(io, error)
   }
+}
+
+function report(io: Io, thrown: unknown): number {
+  const error = thrown instanceof Explained ? thrown.cause : thrown
+  io.say(`Error: ${error instanceof Error ? error.message : String(error)}`)
+  const more = effectOf(error) ?? ADVICE[String(codeOf(error))]
+  if (more !== undefined) io.say(more)
+  if (thrown instanceof Explained) io.say(thrown.message)
+  return codeOf(error) === 'ERR_KV_AUTH_FAILED' ? NOT_LET_IN : FAILED
 }
 
 /** What to do about a refusal whose text is etcd's. */

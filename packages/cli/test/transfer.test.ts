@@ -1,4 +1,5 @@
 import t from 'tap'
+import { KvorumError } from '@kvorum/client'
 import { run } from '#src/run.js'
 import { pair, record, type Script } from './fakes.js'
 
@@ -110,4 +111,31 @@ t.test('the word that other stores use for a command names the right one', async
       err: `Did you mean kvorum ${command}?`,
       calls: { length: 0 },
     })
+})
+
+/** Runs a command whose requests fail from the one with this number on, counted from 1. */
+async function failingFrom(number: number, error: Error, argv: readonly string[], script: Script) {
+  const { io, calls, err } = record(script)
+  const connect: typeof io.connect = async options => {
+    const connection = await io.connect(options)
+    return {
+      ...connection,
+      call: (name, request) =>
+        calls.length + 1 < number ? connection.call(name, request) : Promise.reject(error),
+    }
+  }
+  return { status: await run({ ...io, connect }, argv), err: err() }
+}
+
+t.test('an export that fails halfway says that it is incomplete', async t => {
+  const script = { answers: { [RANGE]: { kvs: [pair('k', 'v')], count: '5', more: true } } }
+  const lost = new Error('lost')
+  const incomplete = 'The export is incomplete: it has 1 of 5 keys.'
+  t.same(await failingFrom(2, lost, ['export'], script), { status: 1, err: `Error: lost\n${incomplete}` })
+  t.same(await failingFrom(1, lost, ['export'], script), { status: 1, err: 'Error: lost' })
+  const compacted = new KvorumError('ERR_KV_COMPACTED', 'compacted')
+  t.match(await failingFrom(2, compacted, ['export'], script), {
+    status: 1,
+    err: `${incomplete} Its revision was compacted while it ran: run it again.`,
+  })
 })

@@ -1,8 +1,10 @@
+import { KvorumError } from '@kvorum/client'
 import { toKeyString } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
 import { defineClientCommand, type Command } from '../command.js'
 import type { Connection } from '../connection.js'
 import { BAD_INPUT, DONE } from '../exitStatus.js'
+import { Explained } from '../explained.js'
 import type { GlobalValues } from '../globals.js'
 import { inParts } from '../inParts.js'
 import type { Io } from '../io.js'
@@ -30,16 +32,26 @@ const exporting = defineClientCommand<typeof RANGE_FLAGS, RequestedRange>({
   run: (io, globals, range) =>
     telling(io, globals, { beside: true }, async (connection, tell) => {
       let [count, total] = [0, 0]
-      for await (const page of pagesOf(connection, range)) {
-        await printPairs(io, page.kvs)
-        count += page.kvs.length
-        total ||= page.count
-        tell({ amount: count, share: count / Math.max(total, 1) })
+      try {
+        for await (const page of pagesOf(connection, range)) {
+          await printPairs(io, page.kvs)
+          count += page.kvs.length
+          total ||= page.count
+          tell({ amount: count, share: count / Math.max(total, 1) })
+        }
+      } catch (error) {
+        throw count === 0 ? error : incomplete(error, count, total)
       }
       tell(null)
       io.say(`Exported ${count} ${count === 1 ? 'key' : 'keys'}.`)
     }),
 })
+
+function incomplete(error: unknown, count: number, total: number): Explained {
+  const isCompacted = error instanceof KvorumError && error.code === 'ERR_KV_COMPACTED'
+  const advice = isCompacted ? ' Its revision was compacted while it ran: run it again.' : ''
+  return new Explained(error, `The export is incomplete: it has ${count} of ${total} keys.${advice}`)
+}
 
 const PRINT_CHARACTERS = 64 * 1024
 
