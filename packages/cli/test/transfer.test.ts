@@ -139,3 +139,14 @@ t.test('an export that fails halfway says that it is incomplete', async t => {
     err: `${incomplete} Its revision was compacted while it ran: run it again.`,
   })
 })
+
+t.test('an import that the server refuses names the lines', async t => {
+  const lines = Array.from({ length: 250 }, (_, at) => JSON.stringify({ key: `${at}`, value: '' }))
+  const script = { input: `\n${lines.join('\n')}` }
+  t.same(await failingFrom(2, new Error('denied'), ['import'], script), {
+    status: 1,
+    err: 'Error: denied\nThe import stopped at lines 102 to 201, which are written together. All earlier lines have been imported.',
+  })
+  const tooLarge = new KvorumError('ERR_KV_REQUEST_TOO_LARGE', 'too large')
+  t.match(await failingFrom(3, tooLarge, ['import'], script), { err: 'stopped at line 202. All earlier' })
+})

@@ -96,7 +96,7 @@ const importing = defineClientCommand<Record<never, never>, null>({
           io.say(`Error: line ${number} ${pair.reason}. The lines before it have been imported.`)
           return BAD_INPUT
         }
-        await writer.put(pair.value)
+        await writer.put(pair.value, number)
         tell({ amount: writer.written, share: size === null ? undefined : read / Math.max(size, 1) })
       }
       await writer.flush()
@@ -106,11 +106,21 @@ const importing = defineClientCommand<Record<never, never>, null>({
     }),
 })
 
+interface Put {
+  readonly line: number
+  readonly operation: Init<pb.RequestOp>
+}
+
+function placeOf(puts: readonly Put[]): string {
+  const [first, last] = [puts[0]!.line, puts.at(-1)!.line]
+  return first === last ? `line ${first}` : `lines ${first} to ${last}, which are written together`
+}
+
 /** Gathers puts into transactions: a few hundred kilobytes, and each key once. */
 class Writer {
   written = 0
   readonly #connection: Connection
-  #operations: Init<pb.RequestOp>[] = []
+  #puts: Put[] = []
   readonly #keys = new Set<string>()
   #bytes = 0
 
@@ -118,21 +128,29 @@ class Writer {
     this.#connection = connection
   }
 
-  async put({ key, value }: Pair): Promise<void> {
+  async put({ key, value }: Pair, line: number): Promise<void> {
     const [name, size] = [toKeyString(key), key.length + value.length]
     const isFull = this.#keys.size === TXN_KEYS || this.#bytes + size > TXN_BYTES
     if (isFull || this.#keys.has(name)) await this.flush()
     this.#keys.add(name)
     this.#bytes += size
-    this.#operations.push({ request_put: { key, value } })
+    this.#puts.push({ line, operation: { request_put: { key, value } } })
   }
 
   async flush(): Promise<void> {
-    await inParts(this.#operations, async success => {
+    let tried: readonly Put[] = []
+    await inParts(this.#puts, async part => {
+      tried = part
+      const success = part.map(({ operation }) => operation)
       await this.#connection.call('etcdserverpb.KV/Txn', { success })
       this.written += success.length
+    }).catch((error: unknown) => {
+      throw new Explained(
+        error,
+        `The import stopped at ${placeOf(tried)}. All earlier lines have been imported.`,
+      )
     })
-    this.#operations = []
+    this.#puts = []
     this.#keys.clear()
     this.#bytes = 0
   }
