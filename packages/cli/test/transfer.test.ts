@@ -150,3 +150,11 @@ t.test('an import that the server refuses names the lines', async t => {
   const tooLarge = new KvorumError('ERR_KV_REQUEST_TOO_LARGE', 'too large')
   t.match(await failingFrom(3, tooLarge, ['import'], script), { err: 'stopped at line 202. All earlier' })
 })
+
+t.test('export warns that keys lose their leases', async t => {
+  const kvs = [pair('a', 'v'), pair('lock/1', '', { lease: '7' }), pair('lock/2', '', { lease: '8' })]
+  t.match(await play(['export'], { answers: { [RANGE]: { kvs } } }), {
+    status: 0,
+    err: 'Warning: leases are not exported, so 2 keys will no longer expire after an import. The first is "lock/1".',
+  })
+})

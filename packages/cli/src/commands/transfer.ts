@@ -5,6 +5,7 @@ import { defineClientCommand, type Command } from '../command.js'
 import type { Connection } from '../connection.js'
 import { BAD_INPUT, DONE } from '../exitStatus.js'
 import { Explained } from '../explained.js'
+import { quote } from '../format/quote.js'
 import type { GlobalValues } from '../globals.js'
 import { inParts } from '../inParts.js'
 import type { Io } from '../io.js'
@@ -31,21 +32,31 @@ const exporting = defineClientCommand<typeof RANGE_FLAGS, RequestedRange>({
   prepare: args => (args.rest.length > 0 ? keyRange(args) : accepted({ key: ZERO, range_end: ZERO })),
   run: (io, globals, range) =>
     telling(io, globals, { beside: true }, async (connection, tell) => {
-      let [count, total] = [0, 0]
+      let [count, total, leased] = [0, 0, 0]
+      let firstLeased: Uint8Array | undefined
       try {
         for await (const page of pagesOf(connection, range)) {
           await printPairs(io, page.kvs)
           count += page.kvs.length
           total ||= page.count
+          const expiring = page.kvs.filter(({ lease }) => lease !== 0n)
+          leased += expiring.length
+          firstLeased ??= expiring[0]?.key
           tell({ amount: count, share: count / Math.max(total, 1) })
         }
       } catch (error) {
         throw count === 0 ? error : incomplete(error, count, total)
       }
       tell(null)
-      io.say(`Exported ${count} ${count === 1 ? 'key' : 'keys'}.`)
+      io.say(`Exported ${keysText(count)}.`)
+      if (firstLeased !== undefined) io.say(leaseWarning(leased, firstLeased))
     }),
 })
+
+const keysText = (count: number): string => `${count} ${count === 1 ? 'key' : 'keys'}`
+
+const leaseWarning = (count: number, first: Uint8Array): string =>
+  `Warning: leases are not exported, so ${keysText(count)} will no longer expire after an import. The first is ${quote(first)}.`
 
 function incomplete(error: unknown, count: number, total: number): Explained {
   const isCompacted = error instanceof KvorumError && error.code === 'ERR_KV_COMPACTED'
@@ -101,7 +112,7 @@ const importing = defineClientCommand<Record<never, never>, null>({
       }
       await writer.flush()
       tell(null)
-      io.say(`Imported ${writer.written} ${writer.written === 1 ? 'key' : 'keys'}.`)
+      io.say(`Imported ${keysText(writer.written)}.`)
       return DONE
     }),
 })
