@@ -158,3 +158,17 @@ t.test('export warns that keys lose their leases', async t => {
     err: 'Warning: leases are not exported, so 2 keys will no longer expire after an import. The first is "lock/1".',
   })
 })
+
+t.test('import names Latin-1 as the cause, and takes joined files that each begin with a BOM', async t => {
+  t.match(await play(['import'], { input: '{"key":"a","value":"caf\udce9"}' }), {
+    status: 3,
+    err: 'line 1 is not UTF-8',
+  })
+  const joined = await play(['import'], {
+    input: '\ufeff{"key":"a","value":"1"}\n\ufeff{"key":"b","value":"2"}',
+  })
+  t.same(
+    joined.calls.map(({ request }) => putsOf(request)),
+    [['a=1', 'b=2']],
+  )
+})

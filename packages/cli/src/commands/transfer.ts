@@ -98,7 +98,7 @@ const importing = defineClientCommand<Record<never, never>, null>({
       for await (const line of io.readLines()) {
         number++
         if (size !== null) read += Buffer.byteLength(line) + 1
-        const text = number === 1 ? line.replace(/^\ufeff/, '') : line
+        const text = line.replace(/^\ufeff/, '')
         if (text.trim() === '') continue
         const pair = parsePairLine(text)
         if (!pair.ok) {

@@ -19,7 +19,7 @@ const written = (bytes: Uint8Array): string | { readonly base64: string } => {
 
 /** The end of a sentence that begins with the line's number says what is wrong. */
 export function parsePairLine(line: string): Parsed<Pair> {
-  if (/^(?:\ufffe|\udcff\udcfe|\udcfe\udcff)|\0/.test(line))
+  if (!isText(line) || /^\ufffe|\0/.test(line))
     return rejected(
       'is not UTF-8: save the file as UTF-8, which PowerShell does with Out-File -Encoding utf8',
     )
