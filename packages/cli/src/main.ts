@@ -67,6 +67,12 @@ function isFile(descriptor: number): boolean {
   }
 }
 
+/** Node gives a directory as an empty stream. */
+function readLines(): AsyncIterable<string> {
+  if (fstatSync(0).isDirectory()) throw new Error('standard input is a directory: redirect a file instead')
+  return linesOf(process.stdin)
+}
+
 function inputBytes(): number | null {
   return isFile(0) ? fstatSync(0).size : null
 }
@@ -117,7 +123,7 @@ const io: Io = {
   failOnClosedOutput: line => void (closedOutputError = line),
   readInput,
   inputBytes,
-  readLines: () => linesOf(process.stdin),
+  readLines,
   closeInput: () => void process.stdin.destroy(),
   runProgram: async (command, variables) => (await import('./program.js')).runProgram(command, variables),
   interruption,

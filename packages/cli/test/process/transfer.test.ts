@@ -71,3 +71,7 @@ t.test('an answer above --max-recv-bytes says whether something was written', as
   const write = await kvorum([ENDPOINTS, 'put', 'bound', 'new', '--prev-kv', '--max-recv-bytes=1000'])
   t.equal(write.stderr, `${tooLarge}The write was carried out; only the answer was lost.\n`)
 })
+
+t.test('a directory as input is an error, not an empty file', async t => {
+  t.match(inShell('"$@" < .', 'import'), { status: 1, stderr: 'Error: standard input is a directory' })
+})
