@@ -221,3 +221,13 @@ t.test('node drain', async t => {
     { name: DRAIN, request: { node_id: 11n, undo: true } },
   ])
 })
+
+t.test('a user who may not manage shards is told which role that takes', async t => {
+  const denied = new KvorumError('ERR_KV_PERMISSION_DENIED', 'etcdserver: permission denied')
+  const answers = { 'kvorum.v1.Shard/List': denied, 'kvorum.v1.Shard/Split': denied }
+  for (const line of ['shard list', 'shard split --at k', 'node drain n1']) {
+    const { io, err } = record({ answers })
+    t.equal(await run(io, line.split(' ')), 1)
+    t.equal(err(), 'Error: etcdserver: permission denied\nThis command needs the role root.', line)
+  }
+})

@@ -3,7 +3,7 @@ import type { Command } from '../command.js'
 import type { Printer } from '../format/printer.js'
 import { accepted } from '../parsed.js'
 import { hex, listShards, memberNamed } from './shardNames.js'
-import { defineVerb, NO_FLAGS } from './verb.js'
+import { defineRootVerb, NO_FLAGS } from './verb.js'
 
 const TITLES = ['ID', 'NAME', 'STATE', 'SHARDS', 'LEADS']
 
@@ -22,7 +22,7 @@ const rowOf = (node: pb.ShardNode): string[] => [
   String(node.leads),
 ]
 
-const list = defineVerb({
+const list = defineRootVerb({
   name: 'node list',
   usage: '[flags]',
   summary: 'Lists the members, with the number of shards that each holds and leads.',
@@ -51,7 +51,7 @@ function printNodeFields(out: Printer, { nodes }: pb.ListShardsResponse): void {
 }
 
 const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Command =>
-  defineVerb({
+  defineRootVerb({
     name: `node ${verb}`,
     usage: '<name or member id>',
     summary,

@@ -7,7 +7,7 @@ import { ESCAPED_FLAG, givenBytes } from '../keyRange.js'
 import { accepted, rejected } from '../parsed.js'
 import { hex, listShards, memberNamed, nameOf, parseShard } from './shardNames.js'
 import { shardState } from './shardState.js'
-import { defineVerb, NO_FLAGS } from './verb.js'
+import { defineRootVerb, NO_FLAGS } from './verb.js'
 
 const TITLES = ['SHARD', 'FROM', 'TO', 'LEADER', 'REPLICAS', 'EPOCH', 'SIZE', 'STATE']
 
@@ -26,7 +26,7 @@ const rowsOf = (response: pb.ListShardsResponse): string[][] =>
     shardState(response, shard),
   ])
 
-const list = defineVerb({
+const list = defineRootVerb({
   name: 'shard list',
   usage: '[flags]',
   summary: 'Lists the shards with their keys, leaders, replicas and state.',
@@ -65,7 +65,7 @@ const SPLIT_FLAGS = {
   shard: text('number', 'Refuse the split if another shard contains the key.'),
 } as const
 
-const split = defineVerb({
+const split = defineRootVerb({
   name: 'shard split',
   usage: '--at <key> [flags]',
   summary: 'Splits a shard in two. No data is copied.',
@@ -84,7 +84,7 @@ const split = defineVerb({
   fields: (out, { right }) => out.field('Right', right),
 })
 
-const merge = defineVerb({
+const merge = defineRootVerb({
   name: 'shard merge',
   usage: '<shard> <shard> [flags]',
   summary: 'Merges two neighbouring shards. No data is copied.',
@@ -106,7 +106,7 @@ const MOVE_FLAGS = {
   to: text('member', 'Name or id of the member that gets it.'),
 } as const
 
-const move = defineVerb({
+const move = defineRootVerb({
   name: 'shard move',
   usage: '<shard> --from <member> --to <member>',
   summary: 'Moves a replica from one member to another.',
@@ -129,7 +129,7 @@ const move = defineVerb({
 
 const TRANSFER_FLAGS = { to: text('member', 'Name or id of a member with a replica of the shard.') } as const
 
-const transfer = defineVerb({
+const transfer = defineRootVerb({
   name: 'shard transfer',
   usage: '<shard> --to <member>',
   summary: 'Moves the leadership of a shard to another replica.',
@@ -200,7 +200,7 @@ const idleText = ({ replicas }: pb.PlanShardsResponse): string =>
     ? 'Nothing to do: every member has a replica of every shard, and the leaders are balanced.'
     : 'Nothing to do: replicas and leaders of all shards with a majority are balanced.'
 
-const plan = defineVerb({
+const plan = defineRootVerb({
   name: 'shard plan',
   usage: '[flags]',
   summary: 'Prints what the balancer is about to do, and why. Changes nothing.',

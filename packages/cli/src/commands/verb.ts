@@ -1,7 +1,9 @@
+import { KvorumError } from '@kvorum/client'
 import type { pb, RpcName } from '@kvorum/protocol'
 import type { Arguments } from '../arguments.js'
 import { defineClientCommand, type Command, type RestRule } from '../command.js'
 import type { Connection } from '../connection.js'
+import { Explained } from '../explained.js'
 import type { FlagTable } from '../flag.js'
 import { printAnswer, type TableRows } from '../format/answer.js'
 import { createPrinter, printHeaderFields, type Printer } from '../format/printer.js'
@@ -64,3 +66,15 @@ export const defineVerb = <Table extends FlagTable, Prepared, Response extends A
         })
       }),
   })
+
+/** For a command that no permission on keys allows; etcd's text for the refusal does not say so. */
+export const defineRootVerb: typeof defineVerb = verb =>
+  defineVerb({
+    ...verb,
+    ask: (connection, prepared, io) => verb.ask(connection, prepared, io).catch(explainDenial),
+  })
+
+function explainDenial(error: unknown): never {
+  const isDenied = error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
+  throw isDenied ? new Explained(error, 'This command needs the role root.') : error
+}
