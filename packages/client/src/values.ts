@@ -49,16 +49,16 @@ export class Values<Value> {
   /**
    * Replaces the value with the result of `change`, and resolves with the new value. If another client modifies the key
    * first, `change` is called again. It receives null if the key does not exist, and can return null to delete it. Like
-   * a plain `put`, this detaches the key from its lease.
+   * a plain `put`, this detaches the key from its lease. `change` may be async.
    */
   update(
     key: Bytes,
-    change: (value: Value | null) => Value | null,
+    change: (value: Value | null) => Value | null | Promise<Value | null>,
     options: CallOptions = {},
   ): Promise<Value | null> {
     return this.#db.transact(async tx => {
       const entry = await tx.get(key)
-      const value = change(entry === null ? null : this.#typed(entry).value)
+      const value = await change(entry === null ? null : this.#typed(entry).value)
       if (value === null) tx.delete(key)
       else tx.put(key, this.#codec.encode(value))
       return value

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ChangeBatch, KvorumClient } from '@kvorum/client'
+import { json, type ChangeBatch, type KvorumClient } from '@kvorum/client'
 import { simulate } from '@kvorum/testing'
 
 const ONE_NODE = { seed: 1, nodes: 1 }
@@ -230,3 +230,14 @@ for (const [name, loop] of Object.entries(LOOPS))
       await t.rejects(begin(second).next(), { code: 'ERR_KV_CLOSED' }, 'a closed client begins no loop')
     })
   })
+
+t.test('a typed update stores what an async callback resolves with', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const counts = db.values(json<number>())
+    await counts.put('k', 1)
+    t.equal(await counts.update('k', async count => count! + 1), 2)
+    t.equal(await counts.get('k'), 2)
+    await counts.update('k', async () => null)
+    t.equal(await db.get('k'), null)
+  })
+})
