@@ -1,6 +1,7 @@
 import { fromUtf8 } from '@kvorum/model'
 import { invalid, KvorumError } from './error.js'
 import type { Bytes } from './keys.js'
+import { shown } from './numbers.js'
 
 /** Converts values to and from the bytes that are stored. */
 export interface Codec<Value> {
@@ -23,6 +24,7 @@ export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> =>
   encode: value => {
     const written = stringified(value)
     if (written === undefined) throw invalid('the value cannot be serialized as JSON')
+    if (written === '{}') checkNothingIsLost(value)
     return written
   },
   decode: stored => {
@@ -30,6 +32,13 @@ export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> =>
     return check === undefined ? (value as Value) : check(value)
   },
 })
+
+/** JSON.stringify writes these as {}, whatever they hold. */
+function checkNothingIsLost(value: unknown): void {
+  if (value instanceof Promise) throw invalid(`the value cannot be serialized as JSON: it is ${shown(value)}`)
+  if ((value instanceof Map || value instanceof Set) && value.size > 0 && !('toJSON' in value))
+    throw invalid('a Map or Set cannot be serialized as JSON; convert it to an object or an array first')
+}
 
 function stringified(value: unknown): string | undefined {
   try {

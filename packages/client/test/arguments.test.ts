@@ -243,7 +243,7 @@ t.test('a value that is no JSON makes a typed put reject', async t => {
   t.teardown(() => db.close())
   const circle: unknown[] = []
   circle.push(circle)
-  for (const value of [undefined, { lease: 1n }, circle])
+  for (const value of [undefined, { lease: 1n }, circle, Promise.resolve(1), new Map([[1, 2]]), new Set([1])])
     await t.rejects(db.values(json()).put('k', value), {
       code: 'ERR_KV_INVALID_ARGUMENT',
       message: /as JSON/,
