@@ -241,3 +241,12 @@ t.test('a typed update stores what an async callback resolves with', async t => 
     t.equal(await db.get('k'), null)
   })
 })
+
+t.test('a write that comes after the callback of transact has returned is refused', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const tx = await db.transact(async tx => tx)
+    const refused = { code: 'ERR_KV_INVALID_ARGUMENT', message: /has already returned/ }
+    t.throws(() => tx.put('k', 'v'), refused)
+    t.throws(() => tx.delete('k'), refused)
+  })
+})

@@ -2,7 +2,7 @@ import { toKeyString } from '@kvorum/model'
 import { backoffMs } from '../backoff.js'
 import { sleep } from '../clock.js'
 import { Entry } from '../entry.js'
-import { KvorumError } from '../error.js'
+import { invalid, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { checkNames } from '../optionNames.js'
@@ -12,7 +12,7 @@ import { compare, op, type Comparison, type Operation } from '../txn.js'
 
 /**
  * The argument of a `transact` callback. Reads see the store at a single revision, plus the transaction's own writes.
- * Writes are buffered until the callback resolves.
+ * Writes are buffered until the callback resolves; after that, `put` and `delete` throw ERR_KV_INVALID_ARGUMENT.
  */
 export class Transaction {
   readonly #db: Keyspace
@@ -22,6 +22,7 @@ export class Transaction {
   readonly #read = new Map<string, Entry | null>()
   readonly #written = new Map<string, { readonly value: Uint8Array | null; readonly operation: Operation }>()
   #isCompacted = false
+  #isSealed = false
 
   /** @internal */
   constructor(db: Keyspace, options: CallOptions) {
@@ -63,12 +64,25 @@ export class Transaction {
   put(key: Bytes, value: Bytes, options: { readonly lease?: bigint | { readonly id: bigint } } = {}): void {
     const bytes = bytesOf('a key', key)
     const own = bytesOf('a value', value)
-    this.#written.set(toKeyString(bytes), { value: own, operation: op.put(bytes, own, options) })
+    this.#write(bytes, own, op.put(bytes, own, options))
   }
 
   delete(key: Bytes): void {
     const bytes = bytesOf('a key', key)
-    this.#written.set(toKeyString(bytes), { value: null, operation: op.delete({ key: bytes }) })
+    this.#write(bytes, null, op.delete({ key: bytes }))
+  }
+
+  #write(key: Uint8Array, value: Uint8Array | null, operation: Operation): void {
+    if (this.#isSealed)
+      throw invalid(
+        'the callback of transact has already returned, so this write is not part of the transaction; await all work inside the callback',
+      )
+    this.#written.set(toKeyString(key), { value, operation })
+  }
+
+  /** Refuses further writes, which would never be sent. @internal */
+  seal(): void {
+    this.#isSealed = true
   }
 
   /** Whether a read has failed because the transaction's revision was compacted. @internal */
@@ -111,6 +125,7 @@ export async function transact<Result>(
     const tx = new Transaction(db, options)
     const result = await attempt(tx, work)
     if (result !== null) {
+      tx.seal()
       const { compares, operations } = tx
       // What was only read was so at one revision.
       if (operations.length === 0) return result.value
