@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { KvorumClient, KvorumError, type Logger } from '@kvorum/client'
 import { unknownOption } from '@kvorum/model'
 import {
@@ -170,6 +171,7 @@ const serverLogger = (logger: Logger): ServerLogger => ({
  */
 export function configOf(flags: Flags): ServerConfig {
   checkFileIsAlone(flags)
+  if ('data-dir' in flags) checkDirectory(flags['data-dir'])
   const outcome = loadConfig({
     argv: Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
     environment: {},
@@ -187,6 +189,13 @@ export function configOf(flags: Flags): ServerConfig {
     listenClient: isSet('listen-client-urls') ? config.listenClient : [],
     listenPeer: isSet('listen-peer-urls') ? config.listenPeer : [],
   }
+}
+
+/** Flags become text, so the data would go to a directory named "undefined", "null" or "file:". */
+function checkDirectory(given: unknown): void {
+  if (given !== undefined && typeof given !== 'object') return
+  const shown = given instanceof URL ? 'a URL; convert it with fileURLToPath' : inspect(given)
+  throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `the data directory must be a path as text, not ${shown}`)
 }
 
 /** A server only warns about such flags. A program would not notice that its data goes to another directory. */

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { connect, type KvorumError } from '@kvorum/client'
 import { startCluster, startNode, type EmbeddedNode } from '@kvorum/embed'
@@ -193,4 +194,20 @@ t.test('a misspelt directory option is refused, since the data would be discarde
   await t.rejects(node, { code: 'ERR_KV_INVALID_ARGUMENT', message: /Did you mean dataDir\?/ })
   const cluster = startCluster({ nodes: 1, dataDir: 'data' } as object).then(started => started.close())
   await t.rejects(cluster, { code: 'ERR_KV_INVALID_ARGUMENT', message: /cannot have "dataDir".*directory/ })
+})
+
+t.test('a data directory that is not text is refused', async t => {
+  const directory = t.testdir()
+  const before = process.cwd()
+  process.chdir(directory)
+  const rows: readonly (readonly [object, RegExp])[] = [
+    [{ dataDir: pathToFileURL('data') }, /not a URL; convert it with fileURLToPath/],
+    [{ dataDir: null }, /must be a path as text, not null/],
+    [{ flags: { 'data-dir': undefined } }, /must be a path as text, not undefined/],
+  ]
+  for (const [options, message] of rows) {
+    const closed = startNode(options).then(node => node.close())
+    await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message })
+  }
+  process.chdir(before)
 })
