@@ -211,3 +211,12 @@ t.test('a data directory that is not text is refused', async t => {
   }
   process.chdir(before)
 })
+
+t.test('options that are not an object are refused', async t => {
+  const refused = { code: 'ERR_KV_INVALID_ARGUMENT', message: /must be an object; valid names are/ }
+  await t.rejects(startNode('./data' as never), refused)
+  await t.rejects(
+    startCluster(5 as never).then(cluster => cluster.close()),
+    refused,
+  )
+})

@@ -43,6 +43,8 @@ export function suggestion(
 
 /** Says which of the options `given` to `owner` is not among `names`; null: they all are. Undefined values do not count. */
 export function unknownOption(owner: string, given: object, names: readonly string[]): string | null {
+  if (typeof given !== 'object' || given === null)
+    return `the options of ${owner} must be an object; valid names are ${names.join(', ')}.`
   const [name] =
     Object.entries(given).find(([each, value]) => value !== undefined && !names.includes(each)) ?? []
   if (name === undefined) return null

@@ -295,3 +295,10 @@ t.test('the signal of a simulated client closes it', async t => {
     t.throws(() => connect({ signal }), { message: 'enough' })
   })
 })
+
+t.test('a bare seed is refused, since the run would get a random one', async t => {
+  await t.rejects(
+    simulate(7 as never, async () => undefined),
+    { message: /options of simulate must be an object/ },
+  )
+})
