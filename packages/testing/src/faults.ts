@@ -20,6 +20,8 @@ export class Faults {
   }
 
   set lossChance(chance: number) {
+    if (!(chance >= 0 && chance <= 1))
+      throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `faults.lossChance must be 0 to 1, not ${chance}`)
     this.#roads.lossChance = chance
   }
 

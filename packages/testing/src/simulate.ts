@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import { KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/client'
 import { SECOND, type Micros, type Schedule } from '@kvorum/sim'
 import type { DrawnFaults } from './drawnFaults.js'
@@ -94,7 +95,8 @@ function checked(options: SimulationOptions): Required<SimulationOptions> {
   const refuse = (what: string): never => {
     throw new KvorumError('ERR_KV_INVALID_ARGUMENT', what)
   }
-  if (!Number.isSafeInteger(seed) || seed < 0) refuse(`seed must be a non-negative integer, not ${seed}`)
+  if (!Number.isSafeInteger(seed) || seed < 0)
+    refuse(`seed must be a non-negative integer, not ${inspect(seed)}`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
     refuse(`nodes must be 1 to ${NODES_MAX}, not ${nodes}`)
   if (!(secondsMax > 0)) refuse(`secondsMax must be above 0, not ${secondsMax}`)

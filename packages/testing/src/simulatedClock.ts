@@ -1,4 +1,5 @@
-import { sleep, type Clock } from '@kvorum/client'
+import { inspect } from 'node:util'
+import { KvorumError, sleep, type Clock } from '@kvorum/client'
 import { MILLISECOND, type Micros, type Schedule } from '@kvorum/sim'
 
 /** The wall-clock time at which every simulation starts: 14 November 2023. */
@@ -37,6 +38,11 @@ export class SimulatedClock implements Clock {
    */
   timer(ms: number, callback: () => void): () => void {
     const time = this.#schedule.now + Math.max(1, Math.round(ms * MILLISECOND))
+    if (Number.isNaN(time))
+      throw new KvorumError(
+        'ERR_KV_INVALID_ARGUMENT',
+        `the first argument of clock.timer and clock.sleep must be a number of milliseconds, not ${inspect(ms)}`,
+      )
     const due = this.#due.get(time) ?? this.#begin(time)
     const act = (): void => callback()
     due.add(act)

@@ -302,3 +302,19 @@ t.test('a bare seed is refused, since the run would get a random one', async t =
     { message: /options of simulate must be an object/ },
   )
 })
+
+t.test('a wrong seed, delay or chance is refused with its cause', async t => {
+  const refused = (message: RegExp) => ({ code: 'ERR_KV_INVALID_ARGUMENT', message })
+  await t.rejects(
+    simulate({ seed: '7' as never }, async () => undefined),
+    refused(/integer, not '7'/),
+  )
+  await simulate({ seed: 1, nodes: 1 }, async ({ clock, faults }) => {
+    t.throws(
+      () => clock.timer((() => undefined) as never, 5 as never),
+      refused(/first argument .* not \[Function/),
+    )
+    await t.rejects(clock.sleep(undefined as never), refused(/milliseconds, not undefined/))
+    t.throws(() => (faults.lossChance = 30), refused(/lossChance must be 0 to 1, not 30/))
+  })
+})
