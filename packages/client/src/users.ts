@@ -1,7 +1,9 @@
 import { pb, type Init } from '@kvorum/protocol'
 import { callWith, type Channel } from './channel.js'
+import { invalid } from './error.js'
 import { requestKeys, type Keys } from './keys.js'
 import { METHODS, type Method } from './method.js'
+import { shown } from './numbers.js'
 import { oneOf } from './operations.js'
 import type { CallOptions } from './options.js'
 import type { CallKind } from './classify.js'
@@ -59,7 +61,10 @@ export class Users {
 
   /** Creates a user, then grants each of `roles`. This is not atomic: if a grant fails, the user still exists. */
   async add(name: string, options: AddUserOptions = {}): Promise<void> {
+    if (typeof options !== 'object')
+      throw invalid(`the options of a user must be an object, such as { password }, not ${shown(options)}`)
     const { password, roles = [], ...others } = options
+    if (typeof roles === 'string') throw invalid('roles must be an array of names, not text')
     const request = { name, password: password ?? '', options: { no_password: password === undefined } }
     await this.#call(METHODS.userAdd, request, 'write', others)
     for (const role of roles) await this.grant(name, role, others)

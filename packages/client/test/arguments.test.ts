@@ -100,6 +100,8 @@ t.test('what would mean something else is refused before anything is sent', asyn
     [txn({ compares: [compare.mod('k', '>=' as '>', 1)] }), /must be one of =, !=, >, <, not ">="/],
     [txn({ compares: [compare.mod('k', '=', NaN)] }), /the operand of a comparison must be a whole number/],
     [() => compare.value('k', '=', undefined as never), /a value to compare with must be text/],
+    [() => db.users.add('ann', 'hers' as never), /must be an object, such as \{ password \}, not text/],
+    [() => db.users.add('ann', { roles: 'app' as never }), /roles must be an array of names, not text/],
   ]
   for (const [call, message] of rows) {
     const error = await refusal(call)
