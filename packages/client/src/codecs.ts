@@ -61,3 +61,9 @@ export function decoded<Value>(codec: Codec<Value>, name: string, stored: Uint8A
     })
   }
 }
+
+export function checkCodec<Value>(codec: Codec<Value>): Codec<Value> {
+  // One function is enough for a program that only reads, or only writes.
+  if (typeof codec?.encode === 'function' || typeof codec?.decode === 'function') return codec
+  throw invalid(`values needs a codec, such as json() or { encode, decode }, not ${shown(codec)}`)
+}

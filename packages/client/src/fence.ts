@@ -1,7 +1,8 @@
 import type { Init, pb } from '@kvorum/protocol'
 import type { Channel } from './channel.js'
-import { KvorumError } from './error.js'
+import { invalid, KvorumError } from './error.js'
 import { METHODS } from './method.js'
+import { shown } from './numbers.js'
 import { compare, txnRequest } from './txn.js'
 
 /** Proof of holding a lock: a key that exists only while the lock is held, and the revision at which it was created. */
@@ -35,6 +36,8 @@ const WRITES: ReadonlyMap<string, Write> = new Map([
 
 /** Every write goes as a transaction that compares the holder's key first. */
 export function fencedBy(channel: Channel, lock: Fence): Channel {
+  if (lock?.key === undefined)
+    throw invalid(`fenced needs a lock, or its { key, revision }, not ${shown(lock)}`)
   const held = txnRequest({ compares: [compare.create({ key: lock.key }, '=', lock.revision)] }).compare!
   return {
     settings: channel.settings,

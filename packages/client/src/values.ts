@@ -1,4 +1,4 @@
-import { decoded, type Codec } from './codecs.js'
+import { checkCodec, decoded, type Codec } from './codecs.js'
 import type { Entry } from './entry.js'
 import type { Bytes, Keys } from './keys.js'
 import type { Keyspace } from './keyspace.js'
@@ -33,7 +33,7 @@ export class Values<Value> {
   /** @internal */
   constructor(db: Keyspace, codec: Codec<Value>) {
     this.#db = db
-    this.#codec = codec
+    this.#codec = checkCodec(codec)
   }
 
   async put(key: Bytes, value: Value, options: PutOptions & CallOptions = {}): Promise<PutResult> {

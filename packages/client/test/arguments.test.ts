@@ -102,6 +102,10 @@ t.test('what would mean something else is refused before anything is sent', asyn
     [() => compare.value('k', '=', undefined as never), /a value to compare with must be text/],
     [() => db.users.add('ann', 'hers' as never), /must be an object, such as \{ password \}, not text/],
     [() => db.users.add('ann', { roles: 'app' as never }), /roles must be an array of names, not text/],
+    [() => js.fenced(Promise.resolve()), /fenced needs a lock.*await is missing/],
+    [() => js.fenced(undefined), /fenced needs a lock.*not undefined/],
+    [() => js.values(json), /values needs a codec, such as json\(\).*not a function/],
+    [() => js.values(undefined), /values needs a codec.*not undefined/],
   ]
   for (const [call, message] of rows) {
     const error = await refusal(call)
