@@ -91,6 +91,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
       'ERR_KV_INVALID_ARGUMENT',
       `nodes must be a whole number of at least 1, not ${count}`,
     )
+  if ('data-dir' in flags && options.directory === undefined)
+    throw new KvorumError(
+      'ERR_KV_INVALID_ARGUMENT',
+      'the nodes of a cluster cannot share a data-dir; to keep their data, use the option directory',
+    )
   const network = new MemoryNetwork()
   // They tell the members apart; nobody listens there.
   const members = Array.from({ length: count }, (_, at) => [`node-${at}`, `http://node-${at}:2380`] as const)

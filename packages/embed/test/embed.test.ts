@@ -220,3 +220,8 @@ t.test('options that are not an object are refused', async t => {
     refused,
   )
 })
+
+t.test('a cluster refuses the flag data-dir, since the data would be discarded', async t => {
+  const closed = startCluster({ nodes: 1, flags: { 'data-dir': 'data' } }).then(cluster => cluster.close())
+  await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message: /use the option directory/ })
+})
