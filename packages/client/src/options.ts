@@ -153,7 +153,7 @@ export function settingsOf(options: AnyConnectOptions): Settings {
     inFlightMax: positive('inFlightMax', options.inFlightMax ?? LIMITS.pendingRequestsMax / 2),
     pipelining: (options.pipelining ?? true) && takesSharedMessages(options.channelOptions),
     clock: options.clock ?? systemClock,
-    logger: options.logger ?? SILENT,
+    logger: loggerOf(options.logger),
   }
 }
 
@@ -164,6 +164,15 @@ const takesSharedMessages = (options: ChannelOptions | undefined): boolean =>
   [options?.['grpc.max_receive_message_length'], options?.['grpc.max_send_message_length']].every(
     (bytes = -1) => bytes === -1 || bytes >= SHARED_MESSAGE_BYTES_MAX,
   )
+
+/** The client logs only when something fails, so a wrong logger would go unnoticed until the first outage. */
+function loggerOf(given: Logger | undefined): Logger {
+  if (!given) return SILENT
+  if (typeof given.debug === 'function' || typeof given.warn === 'function') return given
+  throw invalid(
+    `logger must have the methods debug, info, warn and error, as console does, but got ${shown(given)}`,
+  )
+}
 
 function checkAuth(auth: AuthOptions): void {
   checkNames('auth', auth)

@@ -126,6 +126,7 @@ t.test('a range that ends before it starts has no keys, and is asked for as it i
 t.test('connecting takes no misspelt option either', async t => {
   const endpoints = 'http://127.0.0.1:1'
   for (const [options, message] of [
+    [{ endpoints, logger: true }, /logger must have the methods .* but got true/],
     [{ endpoints, timeout: 5 }, /the options of connect cannot have "timeout"/],
     [{ endpoints, auth: { user: 'root', password: 'x' } }, /the options of auth cannot have "user"/],
     [{ endpoints, auth: { username: 'root', password: undefined } }, /auth.password must be text/],

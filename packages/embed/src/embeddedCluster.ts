@@ -1,7 +1,14 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { KvorumError, type Logger } from '@kvorum/client'
-import { checkNames, configOf, EmbeddedNode, temporaryFolder, type Flags } from './embeddedNode.js'
+import {
+  checkLogger,
+  checkNames,
+  configOf,
+  EmbeddedNode,
+  temporaryFolder,
+  type Flags,
+} from './embeddedNode.js'
 import { MemoryNetwork } from './memoryNetwork.js'
 
 export interface ClusterOptions {
@@ -86,6 +93,7 @@ export class EmbeddedCluster {
 export async function startCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
   checkNames('startCluster', options, ['nodes', 'directory', 'flags', 'logger'])
   const { nodes: count = 3, flags = {}, logger } = options
+  checkLogger(logger)
   if (!Number.isInteger(count) || count < 1)
     throw new KvorumError(
       'ERR_KV_INVALID_ARGUMENT',

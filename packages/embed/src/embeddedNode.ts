@@ -156,6 +156,18 @@ export class EmbeddedNode {
   }
 }
 
+/**
+ * A node logs in callbacks, where an exception would end the process.
+ * @internal
+ */
+export function checkLogger(logger: Logger | undefined): void {
+  if (logger === undefined || typeof logger?.info === 'function') return
+  throw new KvorumError(
+    'ERR_KV_INVALID_ARGUMENT',
+    'logger must have the methods debug, info, warn and error, as console does',
+  )
+}
+
 /** Loggers of programs may know no line that is worse than an error. */
 const serverLogger = (logger: Logger): ServerLogger => ({
   debug: (facts, text) => logger.debug(facts, text),
@@ -228,6 +240,7 @@ export function checkNames<Options extends object>(
 export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode> {
   checkNames('startNode', options, ['dataDir', 'flags', 'logger'])
   const { flags = {}, logger, dataDir } = options
+  checkLogger(logger)
   const config = configOf({ ...flags, ...(dataDir === undefined ? {} : { 'data-dir': dataDir }) })
   const isTold = dataDir !== undefined || 'data-dir' in flags || 'config-file' in flags
   if (isTold) return new EmbeddedNode(config, logger, new MemoryNetwork(), null).start()

@@ -225,3 +225,10 @@ t.test('a cluster refuses the flag data-dir, since the data would be discarded',
   const closed = startCluster({ nodes: 1, flags: { 'data-dir': 'data' } }).then(cluster => cluster.close())
   await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message: /use the option directory/ })
 })
+
+t.test('a logger without methods is refused before a node calls it', async t => {
+  const options: object = { logger: () => undefined }
+  const refused = { code: 'ERR_KV_INVALID_ARGUMENT', message: /logger must have the methods/ }
+  await t.rejects(startNode(options), refused)
+  await t.rejects(startCluster(options), refused)
+})
