@@ -86,6 +86,10 @@ export class Values<Value> {
     for await (const entry of this.#db.entries(keys, options)) yield this.#typed(entry)
   }
 
+  /**
+   * Unlike `Keyspace.watch`, this watch starts only when its loop does, and has no `started`. Pass `from` to include
+   * earlier changes.
+   */
   async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<TypedEvent<Value>, void, undefined> {
     for await (const { kind, revision, entry } of this.#db.watch(keys, options))
       yield { kind, revision, name: entry.name, value: kind === 'put' ? this.#typed(entry).value : null }
