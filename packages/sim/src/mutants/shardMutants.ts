@@ -391,6 +391,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'shards',
     draw: 13,
     seeds: [1],
+    breaks: 'I31',
   },
   {
     id: 'M94',
@@ -401,6 +402,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'shards',
     draw: 13,
     seeds: [1],
+    breaks: 'I27',
   },
   ...MERGE_MUTANTS,
 ]
