@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { fstatSync, writeFileSync } from 'node:fs'
+import { fstatSync, writeFileSync, type Stats } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { calledAs, versionAsCalled } from './calledAs.js'
 import { givenArguments } from './commandLine.js'
@@ -58,18 +58,21 @@ async function readInput(): Promise<Uint8Array | null> {
   return chunks.length === 0 && !fromFile ? null : Buffer.concat(chunks)
 }
 
-/** An empty file is an empty value; a closed or empty pipe and /dev/null are nothing. */
-function isFile(descriptor: number): boolean {
+function statsOf(descriptor: number): Stats | null {
   try {
-    return fstatSync(descriptor).isFile()
+    return fstatSync(descriptor)
   } catch {
-    return false
+    return null
   }
 }
 
+/** An empty file is an empty value; a closed or empty pipe and /dev/null are nothing. */
+const isFile = (descriptor: number): boolean => statsOf(descriptor)?.isFile() === true
+
 /** Node gives a directory as an empty stream. */
 function readLines(): AsyncIterable<string> {
-  if (fstatSync(0).isDirectory()) throw new Error('standard input is a directory: redirect a file instead')
+  if (statsOf(0)?.isDirectory() === true)
+    throw new Error('standard input is a directory: redirect a file instead')
   return linesOf(process.stdin)
 }
 
