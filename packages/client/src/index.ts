@@ -64,5 +64,6 @@ export {
   type TxnResult,
 } from './txn.js'
 export type { Access, AddUserOptions, Permission, Users } from './users.js'
-export type { TypedEntry, TypedEvent, Values } from './values.js'
+export type { TypedEvent, TypedWatcher } from './typedWatcher.js'
+export type { TypedEntry, Values } from './values.js'
 export { Watcher, type WatchBatch, type WatchEvent, type WatchOptions } from './watch.js'

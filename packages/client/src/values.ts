@@ -7,6 +7,7 @@ import type { CallOptions } from './options.js'
 import type { PagesOptions } from './pages.js'
 import type { ViewOptions } from './recipes/view.js'
 import { compare, op } from './txn.js'
+import { TypedWatcher } from './typedWatcher.js'
 import type { WatchOptions } from './watch.js'
 
 /** An entry with its decoded value. */
@@ -15,14 +16,6 @@ export interface TypedEntry<Value> {
   readonly name: string
   readonly value: Value
   readonly entry: Entry
-}
-
-export interface TypedEvent<Value> {
-  readonly kind: 'put' | 'delete'
-  readonly name: string
-  readonly revision: number
-  /** Null for a delete. */
-  readonly value: Value | null
 }
 
 /** Keys whose values share one format; see `Keyspace.values`. */
@@ -86,13 +79,8 @@ export class Values<Value> {
     for await (const entry of this.#db.entries(keys, options)) yield this.#typed(entry)
   }
 
-  /**
-   * Unlike `Keyspace.watch`, this watch starts only when its loop does, and has no `started`. Pass `from` to include
-   * earlier changes.
-   */
-  async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<TypedEvent<Value>, void, undefined> {
-    for await (const { kind, revision, entry } of this.#db.watch(keys, options))
-      yield { kind, revision, name: entry.name, value: kind === 'put' ? this.#typed(entry).value : null }
+  watch(keys: Keys, options: WatchOptions = {}): TypedWatcher<Value> {
+    return new TypedWatcher(this.#db.watch(keys, options), this.#codec)
   }
 
   /** Yields all selected entries in key order, and the full updated list after every change. */

@@ -295,7 +295,8 @@ const RECIPES: Readonly<Record<string, (t: Test, db: KvorumClient, other: Kvorum
       return stored as Order
     }
     const orders = db.namespace('orders/').values(json(isOrder))
-    const heard = orders.watch({ all: true }, { from: (await db.range('x')).revision + 1 })
+    const watcher = orders.watch({ all: true })
+    await watcher.started
     t.equal(await orders.create('1', { item: 'tea', count: 1 }), true)
     t.equal(await orders.create('1', { item: 'coffee', count: 1 }), false)
     await Promise.all(
@@ -307,6 +308,7 @@ const RECIPES: Readonly<Record<string, (t: Test, db: KvorumClient, other: Kvorum
     )
     t.same(await orders.get('1'), { item: 'tea', count: 3 })
     t.match(await orders.range({ all: true }), [{ name: '1', value: { count: 3 } }])
+    const heard = watcher[Symbol.asyncIterator]()
     t.match((await heard.next()).value, { kind: 'put', name: '1', value: { item: 'tea', count: 1 } })
     await heard.return()
     t.equal(await orders.update('1', () => null), null)
