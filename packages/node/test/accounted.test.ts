@@ -1,9 +1,9 @@
 import t from 'tap'
-import { utf8 } from '@kvorum/model'
+import { groupId, utf8 } from '@kvorum/model'
 import { rangesBetween } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put } from './requests.js'
-import { puts, revisionOf, threeShards } from './threeShards.js'
+import { ledBy, puts, revisionOf, threeShards } from './threeShards.js'
 import { seen, watch } from './watching.js'
 
 /** A node that has applied every revision up to some point needs no promise for them. */
@@ -76,3 +76,24 @@ t.test(
     t.strictSame(pairs(cluster.ask(node, get(ALL, true))), written)
   },
 )
+
+t.test('A compaction in one shard does not stand for the write at its revision in another', async t => {
+  const cluster = threeShards()
+  const [leader, node] = cluster.nodes as [MiniNode, MiniNode]
+  ledBy(cluster, leader)
+  watch(node, 1)
+  const before = ['x', 'k', 'a'].map(name => `${name}=1@${revisionOf(cluster.ask(node, put(name, '1')))}`)
+  cluster.until(() => seen(node, 1).length === 3)
+  const { replica } = node.state.groups.get(groupId(3))!
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === 3 && parcel.message.to === replica
+  const revision = revisionOf(cluster.ask(leader, put('y', '1')))
+  t.ok(cluster.ask(leader, { kind: 'compact', revision, physical: false }).ok)
+  cluster.run(20)
+  const read = node.request(get(ALL, true))
+  cluster.run(20)
+  cluster.isLost = () => false
+  cluster.until(() => node.results.has(read))
+  t.strictSame(pairs(node.results.get(read)!), [...before.reverse(), `y=1@${revision}`])
+  cluster.until(() => seen(node, 1).length === 4)
+  t.equal(seen(node, 1)[3], `${revision} y=1`)
+})

@@ -66,7 +66,7 @@ import { alarmsChanged } from '../upkeep/alarms.js'
 import { publish } from '../watch/publish.js'
 import { earlierProposalsLost, proposalLost } from './lostProposal.js'
 import { applyPut } from './putApply.js'
-import { applyShardEntry, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
+import { applyShardEntry, needsRevision, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
 import { noticeSlowApply } from './slowApply.js'
 import { absorbHere, frozenRight } from '../replicas/absorbHere.js'
 import { countCorrected } from '../shards/measuring.js'
@@ -447,10 +447,14 @@ function stampIn({ command, header }: Pending): Revision | null {
   return header?.stamp ?? null
 }
 
-/** For an entry that was carried out. One that was refused leaves a gap. */
-function account(state: NodeState, { id }: Group, { header, commits }: Pending): void {
+/**
+ * For an entry that was carried out. One that was refused leaves a gap. A compaction has a stamp as well, but that is the revision
+ * of a write, which another replica may not have applied yet.
+ */
+function account(state: NodeState, { id }: Group, { command, header, commits }: Pending): void {
   if (commits !== null) state.accounted = accountEnd(state.accounted, id, commits)
-  else if (header?.stamp !== undefined) state.accounted = accountWrite(state.accounted, header.stamp)
+  else if (command !== null && needsRevision(command) && header?.stamp !== undefined)
+    state.accounted = accountWrite(state.accounted, header.stamp)
 }
 
 function answerProposal(

@@ -220,7 +220,7 @@ function isLent(shard: Machine | null, lease: LeaseId): boolean {
 }
 
 /** Every replica does the same, so a command that may write takes a revision whether it does write or not. */
-const needsRevision = ({ kind }: ShardCommand): boolean => kind === 'write' || kind === 'leaseRevoke'
+export const needsRevision = ({ kind }: ShardCommand): boolean => kind === 'write' || kind === 'leaseRevoke'
 
 /** The entry changes what the shard remembers of revisions and transactions, and no key. */
 function changeRevisions(
