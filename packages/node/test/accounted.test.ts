@@ -1,10 +1,10 @@
 import t from 'tap'
-import { groupId, utf8 } from '@kvorum/model'
+import { groupId, pointRange, utf8 } from '@kvorum/model'
 import { rangesBetween } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put } from './requests.js'
-import { ledBy, puts, revisionOf, threeShards } from './threeShards.js'
-import { seen, watch } from './watching.js'
+import { ledBy, puts, revisionOf, threeShards, write } from './threeShards.js'
+import { isCreated, seen, told, watch } from './watching.js'
 
 /** A node that has applied every revision up to some point needs no promise for them. */
 
@@ -69,8 +69,8 @@ t.test(
   async t => {
     const cluster = threeShards()
     const [node, ...others] = cluster.nodes as [MiniNode, ...MiniNode[]]
-    const write = (name: string): string => `${name}=1@${revisionOf(cluster.ask(node, put(name, '1')))}`
-    const written = ['a', 'k', 'x', 'y'].map(write)
+    const putKey = (name: string): string => `${name}=1@${revisionOf(cluster.ask(node, put(name, '1')))}`
+    const written = ['a', 'k', 'x', 'y'].map(putKey)
     cluster.run(20)
     for (const other of others) other.kill()
     t.strictSame(pairs(cluster.ask(node, get(ALL, true))), written)
@@ -96,4 +96,21 @@ t.test('A compaction in one shard does not stand for the write at its revision i
   t.strictSame(pairs(node.results.get(read)!), [...before.reverse(), `y=1@${revision}`])
   cluster.until(() => seen(node, 1).length === 4)
   t.equal(seen(node, 1)[3], `${revision} y=1`)
+})
+
+t.test('A new watch does not begin below the revision that another has been told', async t => {
+  const cluster = threeShards()
+  const [leader, node] = cluster.nodes as [MiniNode, MiniNode]
+  ledBy(cluster, leader)
+  watch(node, 1, { range: pointRange(utf8('a')) })
+  cluster.ask(leader, put('a', '1'))
+  const unchanged = revisionOf(
+    cluster.ask(leader, write({ kind: 'delete', range: pointRange(utf8('b')), prevKv: false })),
+  )
+  cluster.run(300)
+  node.watch(1, { kind: 'cancel', watchId: 1 })
+  watch(node, 2, { range: pointRange(utf8('x')) })
+  cluster.until(() => isCreated(node, 2))
+  t.equal(told(node, 1).at(-1)?.header.revision, unchanged)
+  t.equal(told(node, 2)[0]?.header.revision, unchanged)
 })

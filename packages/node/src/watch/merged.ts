@@ -1,6 +1,7 @@
 import type { Epoch, GroupId, Index, PlacedEvents } from '@kvorum/model'
 import { joinEvents } from '@kvorum/machine'
 import { resolvedByLog, resolvedByNode, type Advance } from '@kvorum/placement'
+import { noteSeen } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { askLeaders } from './asking.js'
 import { isUnused, type ShardHub } from './hub.js'
@@ -117,6 +118,8 @@ function passAccounted(state: NodeState, merging: Merging): void {
     const revision = resolvedByNode(state.accounted, stream.resolved)
     const machine = revision > stream.resolved ? servedMachine(state, group) : null
     if (machine === null) continue
+    // A write that changed nothing has not been noted, and watchers may now be told its revision.
+    noteSeen(state, revision)
     const promised = [{ revision, index: machine.applied, epoch: stream.epoch }]
     advances.set(group, { index: stream.applied, events: [], promised })
   }
