@@ -69,11 +69,16 @@ function withRevision(runs: readonly Run[], revision: Revision): readonly Run[] 
   return bounded(runs.toSpliced(joinsBelow ? at : at + 1, Number(joinsBelow) + Number(joinsAbove), run))
 }
 
-/** Searches from the end, where nearly all revisions are that anybody asks about. */
+/** By halves: every read of an idle shard asks about a revision that may lie below all runs. */
 function lastAtOrBelow(runs: readonly Run[], revision: Revision): number {
-  let at = runs.length - 1
-  while (at >= 0 && runs[at]!.first > revision) at--
-  return at
+  let low = 0
+  let high = runs.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (runs[middle]!.first <= revision) low = middle + 1
+    else high = middle
+  }
+  return low - 1
 }
 
 /** Forgetting is safe: it leaves a gap, and a shard asks its leader about that. */
