@@ -34,6 +34,7 @@ t.test('users are told who leads their keys, and no key that they may not read',
   t.strictSame(toldTo(null), [':1', 'r/5:2', 'secret/1:3', 'w/5:1', 'x:2'], 'authentication is off')
   t.strictSame(toldTo(['r/']), [':1', 'r/5:2'])
   t.strictSame(toldTo(['w/'], ['w/']), [':1', 'w/:3', 'w/5:1'])
+  t.strictSame(toldTo(['a', 'r/', 'w', 'z']), [':1', 'r/5:2', 'w:3', 'w/5:1', 'z:2'], 'x is just behind w')
   t.strictSame(toldTo([], ['w/']), [':1', 'w/:3'], 'may only write')
   t.strictSame(toldTo([]), [':1'], 'leases are in the first shard')
 })

@@ -1,4 +1,13 @@
-import { compareBytes, EMPTY, rangeContains, type NodeId, type ShardView } from '@kvorum/model'
+import {
+  ALL_KEYS,
+  compareBytes,
+  compareEnds,
+  EMPTY,
+  rangeContains,
+  type KeyRange,
+  type NodeId,
+  type ShardView,
+} from '@kvorum/model'
 import type { Rights } from '@kvorum/placement'
 
 /** From this key on, and below that of the next, a member leads. */
@@ -12,12 +21,10 @@ export interface Led {
  * The others get the starts of their own permissions, each with the leader of that key. `rights` null: authentication is off.
  */
 export function leadersFor(shards: readonly ShardView[], rights: Rights | null): Led[] {
-  const mayRead = (key: Uint8Array): boolean =>
-    rights?.readable.some(range => rangeContains(range, key)) ?? true
   const permitted = rights === null ? [] : [...rights.readable, ...rights.writable]
   const starts = [
     EMPTY,
-    ...shards.map(({ range }) => range.start).filter(mayRead),
+    ...startsWithin(shards, rights?.readable ?? [ALL_KEYS]),
     ...permitted.map(({ start }) => start),
   ]
   const led: Led[] = []
@@ -28,4 +35,17 @@ export function leadersFor(shards: readonly ShardView[], rights: Rights | null):
     if (led.at(-1)?.leader !== leader) led.push({ start, leader })
   }
   return led
+}
+
+/** Both lists ascend, and each may have thousands of items, so they are passed once. */
+function startsWithin(shards: readonly ShardView[], ranges: readonly KeyRange[]): Uint8Array[] {
+  const starts: Uint8Array[] = []
+  let at = 0
+  for (const {
+    range: { start },
+  } of shards) {
+    while (at < ranges.length && compareEnds(ranges[at]!.end, start) <= 0) at++
+    if (at < ranges.length && rangeContains(ranges[at]!, start)) starts.push(start)
+  }
+  return starts
 }
