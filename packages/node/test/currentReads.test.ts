@@ -74,8 +74,9 @@ void t.test('a read sees what was acknowledged elsewhere just before, or is not 
   for (let round = 0; round < 3; round++) t.equal(outcome(cluster.ask(reader, getOne('a'), 100)), 'timeout')
 })
 
-void t.test('after a write, reads of one shard ask its leader together', async t => {
+void t.test('after a write that the reader lacks, reads of one shard ask its leader together', async t => {
   const { cluster, leader, reader } = steady()
+  fallBehind(reader, [3])
   const revision = revisionOf(cluster.ask(leader, put('x', '2')))
   const asked = listen(cluster)
   const ids = ['a', 'b', 'c'].map(key => reader.request(getOne(key)))
@@ -86,6 +87,7 @@ void t.test('after a write, reads of one shard ask its leader together', async t
 
 void t.test('each asks by itself if they get no answer', async t => {
   const { cluster, leader, reader } = steady()
+  fallBehind(reader, [3])
   cluster.ask(leader, put('x', '2'))
   cluster.isLost = parcel =>
     parcel.kind === 'request' && parcel.request.kind === 'resolve' && parcel.request.ranges.length > 1

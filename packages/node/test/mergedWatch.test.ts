@@ -127,6 +127,8 @@ t.test('progress tells how far the oracle was when it was asked, also to watches
 t.test('a progress notification that is due while the oracle is silent comes once it answers', async t => {
   const cluster = sharded()
   const node = cluster.nodes.find(each => each !== cluster.leaderOf(0))!
+  // Without an unused revision, the node would know by itself how far the watched shard is.
+  cluster.ask(node, { kind: 'oracle', ask: { kind: 'alloc', count: 1 } })
   const revision = revisionOf(cluster.ask(node, put('a', '1')))
   watch(node, 1, { range: pointRange(utf8('z')), progressNotify: true })
   const notified = (): number[] =>
