@@ -62,10 +62,7 @@ for (const [name, begin] of Object.entries(CLUSTERS)) {
       answers.slice(answered.length).every(({ ok }) => !ok) && answers.at(-1)?.ok === false,
       'then no more',
     )
-    t.ok(
-      cluster.ask(far, { ...get(ALL, true) } as ClientRequest).ok === (name === 'one shard'),
-      'unlike a serializable read',
-    )
+    t.ok(cluster.ask(far, { ...get(ALL, true) } as ClientRequest).ok, 'unlike a serializable read')
   })
 
   t.test(
