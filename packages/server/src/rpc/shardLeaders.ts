@@ -41,9 +41,7 @@ export function leadersFor(shards: readonly ShardView[], rights: Rights | null):
 function startsWithin(shards: readonly ShardView[], ranges: readonly KeyRange[]): Uint8Array[] {
   const starts: Uint8Array[] = []
   let at = 0
-  for (const {
-    range: { start },
-  } of shards) {
+  for (const { start } of shards.map(({ range }) => range)) {
     while (at < ranges.length && compareEnds(ranges[at]!.end, start) <= 0) at++
     if (at < ranges.length && rangeContains(ranges[at]!, start)) starts.push(start)
   }

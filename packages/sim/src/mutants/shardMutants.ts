@@ -404,5 +404,15 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     seeds: [1],
     breaks: 'I27',
   },
+  {
+    id: 'M95',
+    title: 'a compaction accounts for the revision that it is stamped with',
+    file: 'node/dist/apply/apply.js',
+    text: 'needsRevision(command) && ',
+    replacement: '',
+    profile: 'shards',
+    draw: 13,
+    seeds: [],
+  },
   ...MERGE_MUTANTS,
 ]
