@@ -410,9 +410,10 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/apply/apply.js',
     text: 'needsRevision(command) && ',
     replacement: '',
-    profile: 'shards',
+    profile: 'laggards',
     draw: 13,
-    seeds: [],
+    seeds: [4],
+    breaks: BY_ITSELF,
   },
   ...MERGE_MUTANTS,
 ]

@@ -9,6 +9,7 @@ import {
   withCatchUps,
   withCrowds,
   withExpiries,
+  withLaggards,
   withHandovers,
   withLongTurns,
   withMerges,
@@ -80,6 +81,7 @@ export type ProfileName =
   | 'shardQuota'
   | 'crowds'
   | 'hotShards'
+  | 'laggards'
   | 'fewReplicas'
   | 'stalls'
   | 'overload'
@@ -361,6 +363,8 @@ export function applyProfile(
       return sharded(withCrowds, ['swarm', 'powerLoss', 'shards', 'moves', 'merges', 'fewReplicas'])
     case 'hotShards':
       return sharded(withHotShards, ['shards', 'moves', 'moves', 'shardClocks'])
+    case 'laggards':
+      return sharded(withLaggards, ['shards'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'pairMerges':
@@ -557,4 +561,5 @@ export const PROFILES: readonly ProfileName[] = [
   'shardQuota',
   'crowds',
   'hotShards',
+  'laggards',
 ]

@@ -324,3 +324,39 @@ export const withCrowds: ShardFaults = (swarm, random) => ({
     safetyTime: Math.min(20 * SECOND, swarm.workload.safetyTime),
   },
 })
+
+/** Single links stall, so a member is behind in some shards and not in others, while the newest revision is read and compacted. */
+export const withLaggards: ShardFaults = (base, random) => {
+  const { cluster, workload, faults } = base
+  const shards = { dataGroups: random.int(3, 5), oracle: true, dense: false, splitBytes: 0, busyRequests: 0 }
+  const timing = { heartbeatMs: 50, electionTimeoutMs: 1_000, moveLeaderEvery: SECOND / 2 }
+  const compactions = { compactEvery: random.pick([10, 50]) * MILLISECOND, compactsNewest: true }
+  return {
+    ...base,
+    cluster: { ...cluster, ...shards, ...timing, nodes: 3, wideWatches: true },
+    workload: {
+      ...workload,
+      ...compactions,
+      kinds: ['registers', 'watches'],
+      clients: 4,
+      watchers: 4,
+      rate: 20,
+      serializableShare: 0.5,
+      safetyTime: 8 * SECOND,
+    },
+    users: null,
+    quota: null,
+    faults: {
+      ...faults,
+      links: CALM_LINK,
+      clog: { every: SECOND / 4, lastsMax: SECOND / 4 },
+      crash: { ...faults.crash, ...NEVER },
+      partition: { ...faults.partition, ...NEVER },
+      pause: NEVER,
+      wipe: NEVER,
+      oracle: NEVER,
+      membership: NEVER,
+      disk: SOUND_DISK,
+    },
+  }
+}

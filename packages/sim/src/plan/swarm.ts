@@ -156,6 +156,8 @@ export interface WorkloadOptions {
   readonly listsAcross: boolean
   /** A compaction about this often; 0 is never. */
   readonly compactEvery: Micros
+  /** At the newest revision of all groups; else at any that the first group still has. */
+  readonly compactsNewest?: boolean
   /** At every member one client for each kind of request measures how long it goes without an answer. */
   readonly probes: boolean
   /** Nothing breaks in this run, so every request of those clients has to succeed. They hardly pause. */

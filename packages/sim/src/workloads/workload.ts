@@ -413,11 +413,13 @@ export class Workload {
     const { plan, schedule, areas } = this.#cluster
     const client = new Client(this.#cluster, random)
     const again = (): void => {
-      const { compactEvery } = plan.swarm.workload
+      const { compactEvery, compactsNewest = false } = plan.swarm.workload
       schedule.after(random.exponential(compactEvery), 'compaction', () => {
         if (this.#stopped) return
         const truth = this.#cluster.truthOf(areas[0]!)
-        const revision = random.int(Math.max(1, truth.compacted), truth.revision)
+        const revision = compactsNewest
+          ? Math.max(...areas.map(area => this.#cluster.truthOf(area).revision))
+          : random.int(Math.max(1, truth.compacted), truth.revision)
         this.busy++
         client.ask({ kind: 'compact', revision, physical: random.chance(0.3) }, () => {
           this.busy--
