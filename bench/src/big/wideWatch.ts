@@ -10,6 +10,11 @@ const PUTS = 200
 const WRITERS = [1, 16]
 const READY_MS = 120_000
 
+interface Cost {
+  readonly ms: number
+  readonly cpuMs: number
+}
+
 /** One watcher of all keys, at another member than the writers, who spread their puts over all shards. */
 export async function wideWatch(clusters: Clusters, count: number): Promise<string> {
   const rows: string[][] = []
@@ -19,31 +24,40 @@ export async function wideWatch(clusters: Clusters, count: number): Promise<stri
     rows.push(...(await rowsOf(cluster, shards)))
     await clusters.closeAll()
   }
-  return markdownTable(['watched shards', 'writers', 'ms from put to event', 'CPU µs per put'], rows)
+  return markdownTable(
+    ['shards', 'writers', 'ms per put', 'ms to its event', 'CPU ms per put', 'with the watcher'],
+    rows,
+  )
 }
 
 async function rowsOf(cluster: Cluster, shards: number): Promise<string[][]> {
   const [writer, reader] = await Promise.all([clientOf(cluster, 0), clientOf(cluster, 1)])
-  const putAndSee = await watchAll(writer, reader)
   let next = 0
-  const write = async (): Promise<void> => {
-    for (let put = 0; put < PUTS; put++)
-      await putAndSee(`${spaceOfShard(next % shards, 1, 0).prefix}${next++}`)
-  }
-  // Warms the code up, and lends the writer's session to every shard.
-  while (next < Math.max(shards, 10 * PUTS)) await Promise.all(Array.from({ length: 16 }, write))
-  const rows: string[][] = []
-  for (const writers of WRITERS) {
-    const { seconds, cpu } = await costOf(cluster, () => Promise.all(Array.from({ length: writers }, write)))
-    rows.push([
-      `${shards}`,
-      `${writers}`,
-      figure((seconds / PUTS) * 1e3),
-      figure((cpu / PUTS / writers) * 1e6),
-    ])
-  }
+  const nextKey = (): string => `${spaceOfShard(next % shards, 1, 0).prefix}${next++}`
+  const unwatched = await costsOf(cluster, () => writer.put(nextKey(), 'value'))
+  const putAndSee = await watchAll(writer, reader)
+  const watched = await costsOf(cluster, () => putAndSee(nextKey()))
   await Promise.all([writer.close(), reader.close()])
-  return rows
+  return WRITERS.map((writers, at) => {
+    const [without, within] = [unwatched[at]!, watched[at]!]
+    return [`${shards}`, `${writers}`, ...[without.ms, within.ms, without.cpuMs, within.cpuMs].map(figure)]
+  })
+}
+
+/** Of one put, for each number of writers. */
+async function costsOf(cluster: Cluster, put: () => Promise<unknown>): Promise<Cost[]> {
+  const write = async (): Promise<void> => {
+    for (let done = 0; done < PUTS; done++) await put()
+  }
+  const writeAll = (writers: number): Promise<unknown> => Promise.all(Array.from({ length: writers }, write))
+  // Warms the code up, and lends the writer's session to the shards.
+  await writeAll(Math.max(...WRITERS))
+  const costs: Cost[] = []
+  for (const writers of WRITERS) {
+    const { seconds, cpu } = await costOf(cluster, () => writeAll(writers))
+    costs.push({ ms: (seconds / PUTS) * 1e3, cpuMs: (cpu / PUTS / writers) * 1e3 })
+  }
+  return costs
 }
 
 /** Returns a function that puts a key, and waits until the watcher has its event. */

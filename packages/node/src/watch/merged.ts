@@ -1,6 +1,6 @@
 import type { Epoch, GroupId, Index, PlacedEvents } from '@kvorum/model'
 import { joinEvents } from '@kvorum/machine'
-import { resolvedByLog, resolvedByNode, type Advance } from '@kvorum/placement'
+import { resolvedByLog, watchAccounted, type Advance } from '@kvorum/placement'
 import { noteSeen } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { askLeaders } from './asking.js'
@@ -113,17 +113,9 @@ function tellHub(turn: Turn, hub: ShardHub, merging: Merging, upTo: ReadonlyMap<
 
 /** Revisions that this node has seen go to other shards need no promise. */
 function passAccounted(state: NodeState, merging: Merging): void {
-  const advances = new Map<GroupId, Advance<PlacedEvents>>()
-  for (const { group, stream } of merging.watch.streams) {
-    const revision = resolvedByNode(state.accounted, stream.resolved)
-    const machine = revision > stream.resolved ? servedMachine(state, group) : null
-    if (machine === null) continue
-    // A write that changed nothing has not been noted, and watchers may now be told its revision.
-    noteSeen(state, revision)
-    const promised = [{ revision, index: machine.applied, epoch: stream.epoch }]
-    advances.set(group, { index: stream.applied, events: [], promised })
-  }
-  if (advances.size > 0) advanceMerging(merging, advances, state.options.limits.recentEventsBytesMax)
+  const isCurrent = (group: GroupId, applied: Index): boolean =>
+    servedMachine(state, group)?.applied === applied
+  merging.watch = watchAccounted(merging.watch, state.accounted, isCurrent)
 }
 
 /** What this replica has resolved by what it has applied; nothing while that is not all that counts. */
@@ -143,6 +135,8 @@ function appliedOf({ state }: Turn, id: GroupId): Index {
 function tellWatchers(turn: Turn, hub: ShardHub, merging: Merging): void {
   const merged = takeMerged(merging)
   if (merged === null) return
+  // A write that changed nothing has not been noted, and watchers may now be told its revision.
+  noteSeen(turn.state, merging.watch.emitted)
   if (merged.kind === 'lost') {
     publishLost(hub, merged.after + 1, merging.watch.emitted)
     return

@@ -1,8 +1,10 @@
 import { assert, type Epoch, type GroupId, type Index, type Revision } from '@kvorum/model'
+import { resolvedByNode, type Accounted } from './accounted.js'
 import {
   newStream,
   promiseArrived,
   streamApplied,
+  streamResolved,
   streamSplit,
   type Promised,
   type ResolvedStream,
@@ -109,23 +111,43 @@ export const watchPromised = <Event extends { readonly revision: Revision }>(
 ): MergedWatch<Event> =>
   change(watch, group, watched => ({ ...watched, stream: promiseArrived(watched.stream, promised) }))
 
+/**
+ * Every stream passes the revisions that follow what it has resolved, and that its node has applied. `isCurrent`: the group's
+ * replica still has its keys, and the stream has been told of all that it has applied.
+ */
+export function watchAccounted<Event extends { readonly revision: Revision }>(
+  watch: MergedWatch<Event>,
+  accounted: Accounted,
+  isCurrent: (group: GroupId, applied: Index) => boolean,
+): MergedWatch<Event> {
+  const streams = watch.streams.map(watched => {
+    const { group, stream, events } = watched
+    const revision = resolvedByNode(accounted, stream.resolved)
+    if (revision === stream.resolved || !isCurrent(group, stream.applied)) return watched
+    return { group, stream: streamResolved(stream, revision), events }
+  })
+  return streams.every((watched, at) => watched === watch.streams[at]) ? watch : { ...watch, streams }
+}
+
 /** What can be emitted: whole revisions, in order. */
 export function emitMerged<Event extends { readonly revision: Revision }>(
   watch: MergedWatch<Event>,
 ): { readonly watch: MergedWatch<Event>; readonly emitted: readonly EventsOfRevision<Event>[] } {
   const upTo = Math.min(...watch.streams.map(({ stream }) => stream.resolved))
   if (upTo <= watch.emitted) return { watch, emitted: [] }
-  const due = watch.streams.flatMap(({ events }) => events.filter(({ revision }) => revision <= upTo))
+  const withEvents = watch.streams.filter(({ events }) => events.length > 0)
+  const due = withEvents.flatMap(({ events }) => events.filter(({ revision }) => revision <= upTo))
   const emitted: { revision: Revision; events: Event[] }[] = []
   for (const event of due.sort(byRevision)) {
     const last = emitted.at(-1)
     if (last?.revision === event.revision) last.events.push(event)
     else emitted.push({ revision: event.revision, events: [event] })
   }
-  const streams = watch.streams.map(watched => ({
-    ...watched,
-    events: watched.events.filter(({ revision }) => revision > upTo),
-  }))
+  const streams = watch.streams.map(watched =>
+    watched.events.length === 0
+      ? watched
+      : { ...watched, events: watched.events.filter(({ revision }) => revision > upTo) },
+  )
   return { watch: { streams, emitted: upTo }, emitted }
 }
 

@@ -41,6 +41,17 @@ export function promiseArrived(stream: ResolvedStream, promised: Promised): Reso
   return takeHeld({ ...stream, held })
 }
 
+/** It is resolved further than it was, at the index that it has applied. Called for every idle shard of a watch, so without a spread. */
+export const streamResolved = (
+  { epoch, applied, held }: ResolvedStream,
+  resolved: Revision,
+): ResolvedStream => ({
+  epoch,
+  applied,
+  resolved,
+  held: held.length === 0 ? held : held.filter(({ revision }) => revision > resolved),
+})
+
 /** This replica has applied everything up to `index`. */
 export const streamApplied = (stream: ResolvedStream, index: Index): ResolvedStream =>
   takeHeld({ ...stream, applied: index })

@@ -209,20 +209,12 @@ function account(
     : before
 }
 
-/** Every stream passes the revisions that follow what it has resolved, and that are applied here. */
-function passAccounted({ rules }: Context, next: WatchWorld): WatchWorld {
-  let { watch } = next
-  for (const { group, stream } of watch.streams) {
-    const revision = rules.resolvedByNode(next.accounted, stream.resolved)
-    if (revision > stream.resolved)
-      watch = rules.watchPromised(watch, group, { revision, index: stream.applied, epoch: stream.epoch })
-  }
-  return watch === next.watch ? next : { ...next, watch }
-}
-
 /** What the watcher may rely on now is told, and what can be emitted is. */
 function come(context: Context, world: World, changed: WatchWorld): World {
-  const next = passAccounted(context, changed)
+  const next = {
+    ...changed,
+    watch: context.rules.watchAccounted(changed.watch, changed.accounted, () => true),
+  }
   let told = world
   for (const { group, stream } of next.watch.streams)
     if (stream.resolved > (streamOf(world.watch!, group)?.resolved ?? 0))
