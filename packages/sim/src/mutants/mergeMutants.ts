@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'needsRevision(command) && isFrozen(machine))',
     replacement: 'false)',
     profile: 'merges',
-    seeds: [1],
+    seeds: [4],
   },
   {
     id: 'M69',
@@ -35,7 +35,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [27],
+    seeds: [53],
   },
   {
     id: 'M71',
@@ -80,7 +80,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'mustAskHome(turn.state, group, call)',
     replacement: 'false',
     profile: 'resends',
-    seeds: [9],
+    seeds: [41],
   },
   {
     id: 'M78',

@@ -337,7 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'const turns = 0;\n    group.opening = null;',
     profile: 'blackouts',
     virtualSeconds: 16,
-    seeds: [15],
+    seeds: [8],
     breaks: 'I55',
   },
 ]

@@ -48,7 +48,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'rowsOf(right);',
     profile: 'shards',
     draw: 7,
-    seeds: [1],
+    seeds: [5],
     breaks: 'I5',
   },
   {
@@ -204,7 +204,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [5],
+    seeds: [41],
   },
   {
     id: 'M64',
@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'mayHaveSplitAhead(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [21],
+    seeds: [28],
   },
   {
     id: 'M65',
@@ -348,7 +348,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'pairMerges',
     draw: 13,
-    seeds: [104],
+    seeds: [19],
   },
   {
     id: 'M90',
@@ -379,7 +379,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [13],
+    seeds: [18],
     breaks: 'I64',
   },
   {
