@@ -19,8 +19,9 @@ interface Run {
 
 interface PartlyApplied {
   readonly revision: Revision
-  /** The participants, and the heirs that are known so far. */
-  readonly shards: readonly GroupId[]
+  /** Participants, and heirs that are known so far, that have not applied it. */
+  readonly waiting: readonly GroupId[]
+  /** An heir may apply it before the shard that names the heir does. */
   readonly applied: readonly GroupId[]
 }
 
@@ -40,13 +41,15 @@ export function accountEnd(accounted: Accounted, group: GroupId, ended: Omit<End
   const { runs, partial } = accounted
   const { revision } = outcome
   const at = partial.findLastIndex(other => other.revision === revision)
-  const before = at < 0 ? { shards: released.participants, applied: [] } : partial[at]!
-  const shards = [...before.shards, ...heirs]
+  const before: PartlyApplied =
+    at < 0 ? { revision, waiting: released.participants, applied: [] } : partial[at]!
+  const newHeirs = heirs.filter(heir => !before.applied.includes(heir))
+  const waiting = [...before.waiting, ...newHeirs].filter(shard => shard !== group)
   const applied = [...before.applied, group]
   const others = at < 0 ? partial : partial.toSpliced(at, 1)
-  return shards.every(shard => applied.includes(shard))
+  return waiting.length === 0
     ? { runs: withRevision(runs, revision), partial: others }
-    : { runs, partial: bounded([...others, { revision, shards, applied }]) }
+    : { runs, partial: bounded([...others, { revision, waiting, applied }]) }
 }
 
 /**

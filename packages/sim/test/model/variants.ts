@@ -168,12 +168,12 @@ const PROMISES: readonly Variant[] = [
   patched(
     'a transaction is accounted for when one of its shards has applied it',
     { transactions: [BOTH], watch: true, watchByLog: true },
-    patch('accounted.js', 'shards.every(', 'shards.some('),
+    patch('accounted.js', 'waiting.length === 0', 'true'),
   ),
   patched(
     'a transaction is accounted for without its heirs',
     { transactions: [HALVES], splits: [split('b')], watch: true, watchByLog: true },
-    patch('accounted.js', '[...before.shards, ...heirs]', 'before.shards'),
+    patch('accounted.js', '[...before.waiting, ...newHeirs]', 'before.waiting'),
   ),
 ]
 
