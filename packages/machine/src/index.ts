@@ -25,6 +25,7 @@ export {
 } from './rows/overlay.js'
 export { GROUP_ROW_KINDS, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
 export { sortInSteps } from './rows/sortInSteps.js'
+export { stopRows } from './rows/stopRows.js'
 export { runStep, type Step } from './rows/step.js'
 export type { Prefetched } from './rows/view.js'
 

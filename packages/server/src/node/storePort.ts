@@ -1,4 +1,6 @@
+import { crc32 } from 'node:zlib'
 import { equalBytes, type KeyRange, type StoreAnswer, type StoreNeed } from '@kvorum/model'
+import { stopRows } from '@kvorum/machine'
 import type { StorePort } from '@kvorum/node'
 import { META_ROW } from '@kvorum/placement'
 import type { StateEngine, ViewId } from '@kvorum/storage'
@@ -43,6 +45,7 @@ export function storePort(
     return (await Promise.all([answer, verified]))[0]
   }
   let start = unproven
+  let hasStopRows = false
   let bytes = 0
   let lookedAt = 0
   let closed = false
@@ -53,7 +56,10 @@ export function storePort(
         await engine.begin(start).catch(tell)
         start = null
       }
-      await engine.batch(metaChecksum.covering(writes), { sync }).catch(tell)
+      // With the first batch, so that a store that has never had one is still empty.
+      const all = hasStopRows ? writes : followedBy(writes, stopRows(crc32))
+      hasStopRows = true
+      await engine.batch(metaChecksum.covering(all), { sync }).catch(tell)
       await reserve.follow(size)
     },
     fetch: (need, view) =>
@@ -90,3 +96,8 @@ export function storePort(
 }
 
 const asksForMeta = ({ gets }: StoreNeed): boolean => gets.length === 1 && equalBytes(gets[0]!, META_ROW)
+
+function* followedBy<Item>(first: Iterable<Item>, second: Iterable<Item>): Iterable<Item> {
+  yield* first
+  yield* second
+}
