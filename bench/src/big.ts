@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util'
+import { manyDeletions } from './big/deletions.js'
 import { longHistory } from './big/history.js'
 import { manyKeys } from './big/keys.js'
 import { manyLeases } from './big/leases.js'
@@ -12,13 +13,14 @@ import { positive } from './options.js'
 
 /** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers, prefixes, shards, leases, history or logs
+  --only NAME        keys, watchers, prefixes, shards, leases, deletions, history or logs
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
   --prefixes N       with a watcher each, compared with a tenth of them (10000)
   --shards N         that one watcher covers, compared with a tenth of them (1000)
   --leases N         that end within a second, compared with a tenth of them (100000)
+  --deletions N      keys that are deleted and compacted, next to a few others (300000)
   --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)
   --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)`
 
@@ -30,6 +32,7 @@ const { values } = parseArgs({
     prefixes: { type: 'string', default: '10000' },
     shards: { type: 'string', default: '1000' },
     leases: { type: 'string', default: '100000' },
+    deletions: { type: 'string', default: '300000' },
     history: { type: 'string', default: '500000' },
     logs: { type: 'string', default: '600000' },
     'distinct-values': { type: 'boolean', default: false },
@@ -41,14 +44,13 @@ const TRIALS = {
   prefixes: quietWatchers,
   shards: wideWatch,
   leases: manyLeases,
+  deletions: manyDeletions,
   history: longHistory,
   logs: longLogs,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
 }
 
-const names = (['watchers', 'prefixes', 'shards', 'leases', 'history', 'logs', 'keys'] as const).filter(
-  name => name === (values.only ?? name),
-)
+const names = (Object.keys(TRIALS) as (keyof typeof TRIALS)[]).filter(name => name === (values.only ?? name))
 if (values.help || names.length === 0) {
   console.log(USAGE)
   process.exitCode = values.help ? 0 : 2

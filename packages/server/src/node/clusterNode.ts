@@ -29,6 +29,7 @@ import {
   createStore,
   glanceAtLog,
   levelIn,
+  type LevelOptions,
   type LogStore,
   type OpenedLog,
   type Recovered,
@@ -120,7 +121,10 @@ async function createWith(
   if (glance.later !== null) throw new StartError(`${glance.later}${lowered(setup.config.level)}`)
   await refuseOtherKeys(glance.recovered, places)
   const { writeBufferBytes } = roomNeedsOf((await roomOf(dataDir)).bytes)
-  const options = { writeBufferBytes }
+  const options: Partial<LevelOptions> = {
+    writeBufferBytes,
+    swept: sweep => setup.logger.debug({ ...sweep }, 'removed deleted rows that slowed down reads'),
+  }
   const prepare: Preparations = {
     isFirst: keys?.isFirst === true,
     saveKeys: () => writeWithReserve(places.reserves, async () => keys?.save()),

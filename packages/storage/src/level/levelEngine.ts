@@ -1,8 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import type { KeyRange, Millis, StoreAnswer, StoreNeed, StoreWrite } from '@kvorum/model'
 import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
 import { Batches } from './batches.js'
+import { BufferedDeletes } from './bufferedDeletes.js'
 import { cutBack, type CutBatches } from './cutBack.js'
 import { hasLostCurrent } from './files.js'
 import { ioError, openError, reasonOf } from './levelErrors.js'
@@ -12,6 +14,7 @@ import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { Moments, type Moment } from './moments.js'
 import type { Database } from './page.js'
 import { rewriteOf, splitKeys } from './splitKeys.js'
+import { Sweeper, type Stretch, type Sweep, type SweptStore } from './sweeper.js'
 import { TableGuard } from './tableGuard.js'
 import { completed, TableReader, unanswered } from './tableReader.js'
 import { cutTornManifest } from './tornManifest.js'
@@ -24,12 +27,15 @@ export interface LevelOptions {
   readonly writeBufferBytes: number
   /** Monotonic. Tells when a block of a table has to be verified again. */
   readonly clock: () => Millis
+  /** Deleted rows that slow down scans are swept away, and this is told. Null: reading never rewrites the files. */
+  readonly swept: ((sweep: Sweep) => void) | null
 }
 
 export const LEVEL_OPTIONS: LevelOptions = {
   cacheBytes: 16 * 1024 * 1024,
   writeBufferBytes: 40 * 1024 * 1024,
   clock: () => performance.now(),
+  swept: null,
 }
 
 /**
@@ -50,6 +56,8 @@ const BLOCK_BYTES = 16 * 1024
  */
 const OPEN_TABLES_MAX = 8_192
 
+const UNUSED_SUFFIX = Buffer.alloc(32)
+
 /** The state store on LevelDB. */
 export class LevelEngine implements StateEngine {
   readonly found: FoundStore
@@ -60,12 +68,15 @@ export class LevelEngine implements StateEngine {
   readonly #moments: Moments
   readonly #reader: TableReader
   readonly #buffer: WriteBuffer
+  readonly #deletes = new BufferedDeletes()
+  readonly #clock: () => Millis
+  readonly #sweeper: Sweeper | null
   /** The first write of every batch. */
   #mark: Uint8Array
   readonly #views = new Map<ViewId, Moment>()
   #lastView = 0
   /** Batches one after the other: two at once could be written in any order. */
-  #writes: Promise<void> = Promise.resolve()
+  #writes: Promise<unknown> = Promise.resolve()
   #failure: EngineError | null = null
   #closed = false
   #release = (): void => undefined
@@ -74,7 +85,7 @@ export class LevelEngine implements StateEngine {
     location: string,
     db: Database,
     guard: TableGuard,
-    bufferBytes: number,
+    { writeBufferBytes, clock, swept }: LevelOptions,
     found: FoundStore,
   ) {
     this.#guard = guard
@@ -82,12 +93,15 @@ export class LevelEngine implements StateEngine {
     this.#db = db
     this.#moments = new Moments(db, guard)
     this.#reader = new TableReader(guard)
-    this.#buffer = new WriteBuffer(bufferBytes)
+    this.#buffer = new WriteBuffer(writeBufferBytes)
+    this.#clock = clock
+    this.#sweeper = swept === null ? null : new Sweeper(this.#forSweeps(location), clock, swept)
     this.#batches = new Batches(
       () => db.batch(),
       write => {
         this.#buffer.add(write)
         this.#reader.add(write.key)
+        if (write.value === null) this.#deletes.add(write.key)
       },
     )
     this.found = found
@@ -129,19 +143,21 @@ export class LevelEngine implements StateEngine {
 
   static async #open(
     location: string,
-    { cacheBytes, writeBufferBytes }: LevelOptions,
+    options: LevelOptions,
     cut: CutBatches | null,
     guard: TableGuard,
   ): Promise<LevelEngine> {
     const split = await splitKeys(location)
-    const bufferBytes = Math.round(writeBufferBytes * (1 - Math.random() * (1 - WRITE_BUFFER_SHARE_MIN)))
+    const writeBufferBytes = Math.round(
+      options.writeBufferBytes * (1 - Math.random() * (1 - WRITE_BUFFER_SHARE_MIN)),
+    )
     const db: Database = new ClassicLevel<Uint8Array, Uint8Array>(location, {
       keyEncoding: 'view',
       valueEncoding: 'view',
       blockSize: BLOCK_BYTES,
       maxOpenFiles: OPEN_TABLES_MAX,
-      cacheSize: cacheBytes,
-      writeBufferSize: bufferBytes,
+      cacheSize: options.cacheBytes,
+      writeBufferSize: writeBufferBytes,
     })
     await db.open()
     try {
@@ -149,7 +165,13 @@ export class LevelEngine implements StateEngine {
       guard.verifyNow([MARK_KEY])
       const mark = await db.get(MARK_KEY)
       const lastStart = mark === undefined ? null : (decodeMark(mark)?.start ?? null)
-      const engine = new LevelEngine(location, db, guard, bufferBytes, { cut, lastStart })
+      const engine = new LevelEngine(
+        location,
+        db,
+        guard,
+        { ...options, writeBufferBytes },
+        { cut, lastStart },
+      )
       await engine.#writeFirst(split)
       return engine
     } catch (error) {
@@ -177,11 +199,15 @@ export class LevelEngine implements StateEngine {
   }
 
   batch(writes: Iterable<StoreWrite>, options: { readonly sync: boolean }): Promise<void> {
+    return this.#inTurn(() => this.#write(writes, options.sync))
+  }
+
+  #inTurn<Value>(write: () => Promise<Value>): Promise<Value> {
     const written = this.#writes.then(async () => {
       this.#assertOpen()
       if (this.#failure !== null) throw this.#failure
       try {
-        await this.#write(writes, options.sync)
+        return await write()
       } catch (error) {
         throw (this.#failure = ioError('written', error))
       }
@@ -199,12 +225,49 @@ export class LevelEngine implements StateEngine {
     const logs = await (sync ? this.#logs.sync() : this.#logs.look())
     this.#buffer.written(logs.at(-1)!)
     this.#reader.written(logs.at(-1)!)
+    this.#deletes.written(logs.at(-1)!)
+  }
+
+  #forSweeps(location: string): SweptStore {
+    return {
+      location,
+      readPage: async scan => (await this.#fetchPresent({ gets: [], scans: [scan] })).pages[0]!,
+      bytesOnDisk: ({ from, to }) => this.#db.approximateSize(from, to),
+      bufferedDeletes: ({ from, to }) => this.#deletes.countBetween(from, to),
+      tableStarts: ({ from, to }) => this.#guard.tables?.startsBetween(from, to) ?? [],
+      merge: async stretch => (await this.#inTurn(() => this.#beginMerge(stretch))).merged,
+    }
+  }
+
+  /** A merge first begins a new write buffer and log. Batches wait for that, or old snapshots would lack them (moments.ts). */
+  async #beginMerge({ from, to }: Stretch): Promise<{ readonly merged: Promise<void> }> {
+    // LevelDB rewrites a table of the lowest level only to merge a newer one into it. Deleting a missing row makes one.
+    const key = Buffer.concat([from, UNUSED_SUFFIX])
+    const isMissing = (await this.#fetchPresent({ gets: [key], scans: [] })).values[0] === null
+    // Always written: after a power cut, an empty log would look like one that has lost its batches (gap.ts).
+    await this.#write(isMissing ? [{ key, value: null }] : [], true)
+    await this.#moments.endOldSnapshots()
+    const newestLog = async (): Promise<number> => (await this.#logs.look()).at(-1)!
+    const old = await newestLog()
+    const merged = this.#db.compactRange(from, to)
+    const ended = merged.then(() => true)
+    while ((await newestLog()) === old) if (await Promise.race([ended, sleep(1, false)])) break
+    this.#deletes.written(await newestLog())
+    return { merged }
+  }
+
+  /** Resolves when no sweep is under way. */
+  get swept(): Promise<void> {
+    return this.#sweeper?.idle ?? Promise.resolve()
   }
 
   async fetch(need: StoreNeed, view?: ViewId): Promise<StoreAnswer> {
     try {
       this.#assertOpen()
-      return await (view === undefined ? this.#fetchPresent(need) : this.#viewOf(view).fetch(need))
+      const begun = this.#clock()
+      const answer = await (view === undefined ? this.#fetchPresent(need) : this.#viewOf(view).fetch(need))
+      if (need.scans.length > 0) this.#sweeper?.scanned(need.scans, answer.pages, begun)
+      return answer
     } catch (error) {
       throw ioError('read', error)
     }
@@ -254,6 +317,7 @@ export class LevelEngine implements StateEngine {
 
   async close(): Promise<void> {
     if (this.#closed) return
+    await this.#sweeper?.stop()
     await this.#writes
     this.#closed = true
     for (const view of this.#views.keys()) this.closeView(view)

@@ -1,4 +1,4 @@
-import { toKeyString } from '@kvorum/model'
+import { fromKeyString, toKeyString } from '@kvorum/model'
 import type { ManifestTail } from './manifestTail.js'
 import { firstWhere, type OpenTable } from './openTable.js'
 
@@ -33,6 +33,16 @@ export class TableSet {
       if (found !== 'absent') return found
     }
     return null
+  }
+
+  /** The first keys of the tables that begin between these two, in order. */
+  startsBetween(from: Uint8Array, to: Uint8Array): Uint8Array[] {
+    const [low, high] = [toKeyString(from), toKeyString(to)]
+    const starts = this.#runs.flat().map(({ first }) => first)
+    return starts
+      .filter(first => low < first && first < high)
+      .sort()
+      .map(first => fromKeyString(first))
   }
 
   hold(): void {
