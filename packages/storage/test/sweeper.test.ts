@@ -71,6 +71,17 @@ t.test('a slow scan of live rows rewrites nothing, whatever is deleted elsewhere
   await engine.close()
 })
 
+t.test('a large value before the place is not taken for deleted rows', async t => {
+  const location = t.testdir()
+  const first = await open(location)
+  await first.engine.batch([...rowsOf('a', 1, 1_000_000), ...rowsOf('m', 100, 10)], NO_SYNC)
+  await first.engine.close()
+  const { engine, scan, sweeps } = await open(location)
+  await scan('a', 'b')
+  t.same(sweeps, [])
+  await engine.close()
+})
+
 t.test('a store that is only inspected is never swept', async t => {
   const location = t.testdir()
   const { engine, scan } = await open(location, { swept: null })

@@ -1,5 +1,5 @@
 import { statfs } from 'node:fs/promises'
-import { successor, type Millis, type StorePage, type StoreScan } from '@kvorum/model'
+import { EMPTY, successor, type Millis, type StorePage, type StoreRow, type StoreScan } from '@kvorum/model'
 import { MARK_KEY } from './mark.js'
 
 /** The keys from `from` to `to`, both included. */
@@ -100,12 +100,18 @@ export class Sweeper {
       if (this.#stopped) return
       const { rows, more } = await this.#store.readPage({ ...LOOK, gte: from })
       const stretch = { from, to: more ? rows.at(-1)!.key : MARK_KEY }
-      const live = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
       const bytes = await this.#store.bytesOnDisk(stretch)
-      const isMostlyDead = bytes >= DEAD_BYTES_MIN + DEAD_TO_LIVE_MIN * live
-      if (isMostlyDead || this.#store.bufferedDeletes(stretch) >= BUFFERED_DELETES_MIN)
+      const excess = bytes - DEAD_BYTES_MIN - DEAD_TO_LIVE_MIN * bytesOf(rows)
+      const isBuffered = this.#store.bufferedDeletes(stretch) >= BUFFERED_DELETES_MIN
+      if (isBuffered || (excess >= 0 && excess >= (await this.#bytesOfRowBefore(from))))
         await this.#sweep(stretch, bytes)
     }
+  }
+
+  /** LevelDB measures in whole blocks, so the size of a stretch may include this row, however large it is. */
+  async #bytesOfRowBefore(key: Uint8Array): Promise<number> {
+    const { rows } = await this.#store.readPage({ ...LOOK, gte: EMPTY, lt: key, reverse: true, rowsMax: 1 })
+    return bytesOf(rows)
   }
 
   async #sweep(stretch: Stretch, bytesBefore: number): Promise<void> {
@@ -124,6 +130,9 @@ export class Sweeper {
     }
   }
 }
+
+const bytesOf = (rows: readonly StoreRow[]): number =>
+  rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
 
 /** Deleted rows pile up before the first row of a page, or behind its last. Copies: the caller owns the bytes. */
 function placesToLook({ gte, reverse }: StoreScan, { rows }: StorePage): Uint8Array[] {
