@@ -82,6 +82,20 @@ t.test('a large value before the place is not taken for deleted rows', async t =
   await engine.close()
 })
 
+t.test('deleted rows are removed from a lowest table that begins behind the start of the scan', async t => {
+  const { engine, scan, bytes } = await open(t.testdir(), { writeBufferBytes: 256 * 1024 })
+  await engine.batch(
+    [...rowsOf('b', 5_000, 100), ...rowsOf('b', 5_000, null), ...rowsOf('c', 100, 10)],
+    NO_SYNC,
+  )
+  // Each fills a write buffer, and the last waits until the first two buffers are tables.
+  for (let nth = 0; nth < 3; nth++)
+    await engine.batch([{ key: Buffer.from('x'), value: Buffer.alloc(300_000) }], NO_SYNC)
+  await scan('a', 'b')
+  t.ok((await bytes()) < 100_000, 'their values took 500 kB')
+  await engine.close()
+})
+
 t.test('a store that is only inspected is never swept', async t => {
   const location = t.testdir()
   const { engine, scan } = await open(location, { swept: null })

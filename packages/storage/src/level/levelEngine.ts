@@ -241,11 +241,8 @@ export class LevelEngine implements StateEngine {
 
   /** A merge first begins a new write buffer and log. Batches wait for that, or old snapshots would lack them (moments.ts). */
   async #beginMerge({ from, to }: Stretch): Promise<{ readonly merged: Promise<void> }> {
-    // LevelDB rewrites a table of the lowest level only to merge a newer one into it. Deleting a missing row makes one.
-    const key = Buffer.concat([from, UNUSED_SUFFIX])
-    const isMissing = (await this.#fetchPresent({ gets: [key], scans: [] })).values[0] === null
     // Always written: after a power cut, an empty log would look like one that has lost its batches (gap.ts).
-    await this.#write(isMissing ? [{ key, value: null }] : [], true)
+    await this.#write(await this.#idleDeletes({ from, to }), true)
     await this.#moments.endOldSnapshots()
     const newestLog = async (): Promise<number> => (await this.#logs.look()).at(-1)!
     const old = await newestLog()
@@ -254,6 +251,14 @@ export class LevelEngine implements StateEngine {
     while ((await newestLog()) === old) if (await Promise.race([ended, sleep(1, false)])) break
     this.#deletes.written(await newestLog())
     return { merged }
+  }
+
+  /** LevelDB rewrites a table of the lowest level only to merge a newer row into it. So a missing row is deleted in each. */
+  async #idleDeletes({ from, to }: Stretch): Promise<StoreWrite[]> {
+    const starts = [from, ...(this.#guard.tables?.startsBetween(from, to) ?? [])]
+    const gets = starts.map(start => Buffer.concat([start, UNUSED_SUFFIX]))
+    const { values } = await this.#fetchPresent({ gets, scans: [] })
+    return gets.filter((_, at) => values[at] === null).map(key => ({ key, value: null }))
   }
 
   /** Resolves when no sweep is under way. */
