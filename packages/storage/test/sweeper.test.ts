@@ -163,13 +163,17 @@ t.test('a sweep never leaves an empty log, which a start would take for lost bat
 })
 
 /** A sweeper of a store that has 100 tables of deleted rows, and needs a second for a merge. */
-function withFakeStore(location: string, onMerge: (sweeper: Sweeper) => void = () => undefined) {
+function withFakeStore(
+  location: string,
+  onMerge: (sweeper: Sweeper) => void = () => undefined,
+  freedByMerge = 1e6,
+) {
   const merged: Stretch[] = []
   const time = { now: 0 }
   const store: SweptStore = {
     location,
     readPage: async () => ({ rows: [], more: false }),
-    bytesOnDisk: async () => 200e6,
+    bytesOnDisk: async () => 200e6 - freedByMerge * merged.length,
     bufferedDeletes: () => 0,
     tableStarts: () => Array.from({ length: 100 }, (_, at) => Buffer.of(0x62, at + 1)),
     merge: async stretch => {
@@ -200,6 +204,17 @@ t.test('a long stretch is swept in parts, and then three times as long is left t
     [[0x61], [0x62, 32], [0x62, 64], [0x62, 96]],
   )
   time.now += 11_999
+  await scanned(50)
+  t.equal(merged.length, 4)
+  time.now += 1
+  await scanned(50)
+  t.equal(merged.length, 8)
+})
+
+t.test('a sweep that freed nothing is not repeated for a minute', async t => {
+  const { merged, time, scanned } = withFakeStore(t.testdir(), undefined, 0)
+  await scanned(50)
+  time.now += 59_999
   await scanned(50)
   t.equal(merged.length, 4)
   time.now += 1

@@ -41,6 +41,8 @@ const DEAD_TO_LIVE_MIN = 8
 /** Sweeping takes at most a quarter of the time. */
 const PAUSE_FACTOR = 3
 const PAUSE_MS_MIN = 250
+/** After a sweep that freed nothing. The next slow scan would find the same, and rewrite the same tables. */
+const FUTILE_PAUSE_MS = 60_000
 
 /** A merge cannot be interrupted, and closing the store waits for it. */
 const TABLES_AT_ONCE = 32
@@ -60,6 +62,7 @@ export class Sweeper {
   readonly #swept: (sweep: Sweep) => void
   #work: Promise<void> = Promise.resolve()
   #pausedUntil: Millis = -Infinity
+  #wasFutile = false
   #stopped = false
 
   constructor(store: SweptStore, clock: () => Millis, swept: (sweep: Sweep) => void) {
@@ -92,7 +95,9 @@ export class Sweeper {
 
   #pause(begun: Millis): void {
     const now = this.#clock()
-    this.#pausedUntil = now + Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (now - begun))
+    const least = this.#wasFutile ? FUTILE_PAUSE_MS : PAUSE_MS_MIN
+    this.#pausedUntil = now + Math.max(least, PAUSE_FACTOR * (now - begun))
+    this.#wasFutile = false
   }
 
   async #lookAt(starts: readonly Uint8Array[]): Promise<void> {
@@ -104,7 +109,7 @@ export class Sweeper {
       const excess = bytes - DEAD_BYTES_MIN - DEAD_TO_LIVE_MIN * bytesOf(rows)
       const isBuffered = this.#store.bufferedDeletes(stretch) >= BUFFERED_DELETES_MIN
       if (isBuffered || (excess >= 0 && excess >= (await this.#bytesOfRowBefore(from))))
-        await this.#sweep(stretch, bytes)
+        await this.#sweep(stretch, bytes, isBuffered)
     }
   }
 
@@ -114,7 +119,7 @@ export class Sweeper {
     return bytesOf(rows)
   }
 
-  async #sweep(stretch: Stretch, bytesBefore: number): Promise<void> {
+  async #sweep(stretch: Stretch, bytesBefore: number, isBuffered: boolean): Promise<void> {
     if (isOneSweeping) return
     isOneSweeping = true
     try {
@@ -124,6 +129,7 @@ export class Sweeper {
         await this.#store.merge(part)
       }
       const bytesAfter = await this.#store.bytesOnDisk(stretch)
+      if (!isBuffered && bytesAfter >= bytesBefore) this.#wasFutile = true
       this.#swept({ ms: Math.round(this.#clock() - begun), bytesBefore, bytesAfter })
     } finally {
       isOneSweeping = false
