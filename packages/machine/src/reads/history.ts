@@ -2,6 +2,7 @@ import {
   type Checksum,
   EMPTY,
   intersectRanges,
+  isPoint,
   type KeyRange,
   type KeyValue,
   LIMITS,
@@ -19,6 +20,7 @@ import { decodeCurrent, decodeHistory, decodePast, type HistoryRecord } from '..
 import { currentKey, historyStart, type HistoryKey, parseHistoryKey, pastKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import { getRows, scanRows } from '../rows/view.js'
+import { skipToChange } from './nextChange.js'
 import { chargeOf } from './rangeRead.js'
 import type { Reader } from './reader.js'
 
@@ -86,7 +88,10 @@ export function* readHistory(
       if (bytes - before > (options.revisionBytesMax ?? Infinity)) return refuse('responseTooLarge')
     }
     if (page.next === null) break
-    gte = page.next
+    const isQuietKey = changes.length === 0 && isPoint(range)
+    const next = isQuietKey ? yield* skipToChange(reader, range.start, page, last) : page.next
+    if (next === null) break
+    gte = next
   }
   if (open !== null) done.push(open)
   return ok({ events: done, next: Math.max(from, last + 1) })
