@@ -250,3 +250,30 @@ t.test('a write that comes after the callback of transact has returned is refuse
     t.throws(() => tx.delete('k'), refused)
   })
 })
+
+t.test('a semaphore that is released is read again only by the first few who wait', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const holders = [await db.semaphore('s', 2), await db.semaphore('s', 2)]
+    const giveUp = new AbortController()
+    for (let waiter = 0; waiter < 12; waiter++) {
+      const options = waiter === 1 ? { signal: giveUp.signal } : {}
+      db.semaphore('s', 2, options).then(
+        place => holders.push(place),
+        () => undefined,
+      )
+      await clock.sleep(100)
+    }
+    const ranges = t.capture(db, 'range', db.range.bind(db))
+    await holders[0]!.release()
+    await clock.sleep(100)
+    t.equal(holders.length, 3)
+    t.equal(ranges().length, 1, 'by the one whose turn it is')
+    giveUp.abort()
+    for (let released = 1; released <= 10; released++) {
+      await holders[released]!.release()
+      await clock.sleep(100)
+      t.equal(holders.length, released + 3, 'each release lets in one more, also past one who gave up')
+    }
+    t.ok(ranges().length <= 2 * 11, 'at most two reads for each key that went')
+  })
+})

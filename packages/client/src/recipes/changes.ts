@@ -1,10 +1,12 @@
 import { KvorumError } from '../error.js'
 import type { Keys } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
+import type { WatchEvent } from '../watch.js'
 
 /**
  * Waits until one of the keys changes from this revision on; or until the history is gone in which that would be told, and
- * then, too, they are to be looked at again. False: the client was closed first.
+ * then, too, they are to be looked at again. False: the client was closed first. Events for which `matters` is false are
+ * passed over.
  */
 export async function nextChange(
   db: Keyspace,
@@ -12,6 +14,7 @@ export async function nextChange(
   from: number,
   signal: AbortSignal | undefined,
   only?: 'put' | 'delete',
+  matters: (event: WatchEvent) => boolean = () => true,
 ): Promise<boolean> {
   const options = {
     from,
@@ -20,11 +23,10 @@ export async function nextChange(
   }
   const changes = db.watchAfterRead(keys, options).batches()
   try {
-    return (await changes.next()).done !== true
+    for await (const { events } of changes) if (events.some(matters)) return true
+    return false
   } catch (error) {
     if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error
     return true
-  } finally {
-    await changes.return()
   }
 }

@@ -1,4 +1,4 @@
-import { EMPTY } from '@kvorum/model'
+import { EMPTY, toKeyString } from '@kvorum/model'
 import type { Entry } from '../entry.js'
 import { invalid, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
@@ -6,6 +6,7 @@ import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
+import type { WatchEvent } from '../watch.js'
 import { nextChange } from './changes.js'
 import { folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
 
@@ -108,9 +109,11 @@ export function inTurn(
       )
       for (const entry of before.entries) if (entry.lease === 0n) throw notInLine(entry)
       if (before.entries.length < places) return
-      // With one place, the one before has to go; with several, it may be any of those that came earlier.
+      // These alone fill all places. Until one of them goes, there is no use in reading the line again.
+      const ahead = new Set(before.entries.map(({ key }) => toKeyString(key)))
+      const isAhead = ({ entry }: WatchEvent): boolean => ahead.has(toKeyString(entry.key))
       const keys = places === 1 ? before.entries[0]! : { prefix: folder }
-      await nextChange(db, keys, before.revision + 1, signal, 'delete')
+      await nextChange(db, keys, before.revision + 1, signal, 'delete', isAhead)
     }
   })
 }
