@@ -1,5 +1,6 @@
 import { linkSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { ClassicLevel } from 'classic-level'
 import { EMPTY, type StoreNeed, type StoreWrite } from '@kvorum/model'
 import { LevelEngine, MemoryEngine, type LevelOptions, type ViewId } from '@kvorum/storage'
 import t from 'tap'
@@ -159,6 +160,30 @@ t.test('a sweep never leaves an empty log, which a start would take for lost bat
   await scan('a', 'b')
   t.equal(sweeps.length, 2)
   t.ok(statSync(kept).size > 0)
+  await engine.close()
+})
+
+t.test('during a merge, batches go on until the write buffer is full', async t => {
+  const location = t.testdir()
+  const { engine, scan } = await open(location, { writeBufferBytes: 4 * 1024 * 1024 })
+  await engine.batch(rowsOf('b', 12_000, null), NO_SYNC)
+  const level = ClassicLevel.prototype as unknown as { compactRange(...keys: unknown[]): Promise<void> }
+  const merge = Reflect.get(level, 'compactRange')
+  const ending = new Promise<() => void>(merged =>
+    t.capture(level, 'compactRange', function (this: unknown, ...keys: unknown[]) {
+      return merge.apply(this, keys).then(() => new Promise<void>(merged))
+    }),
+  )
+  const swept = scan('a', 'b')
+  const end = await ending
+  const logs = await logNumbers(location)
+  await engine.batch(rowsOf('c', 5, 1_000_000), { sync: true })
+  const waiting = engine.batch(rowsOf('d', 1, 1), NO_SYNC)
+  for (let reads = 0; reads < 50; reads++) await engine.fetch(scanOf('d', 'e'))
+  t.same(await logNumbers(location), logs)
+  end()
+  await Promise.all([waiting, swept])
+  t.notSame(await logNumbers(location), logs)
   await engine.close()
 })
 

@@ -53,15 +53,19 @@ export class Batches {
     this.#create = create
   }
 
-  /** `first` goes before the others. Returns whether anything was written: `first` alone is written only to sync. */
-  async write(first: StoreWrite, writes: Iterable<StoreWrite>, { sync }: WriteOptions): Promise<boolean> {
+  /** `first` goes before the others. Returns whether anything was written: `first` alone is written only to sync, or with `evenAlone`. */
+  async write(
+    first: StoreWrite,
+    writes: Iterable<StoreWrite>,
+    { sync, evenAlone = sync }: WriteOptions & { readonly evenAlone?: boolean },
+  ): Promise<boolean> {
     const filling = new Filling(this.#kept ?? this.#create(), this.#note)
     const { batch, raw } = filling
     this.#kept = null
     filling.add(first)
     // Handing rows over takes this thread's time, so it is done in slices.
     for (const rest = writes[Symbol.iterator](); filling.addSlice(rest);) await nextRound()
-    const isWorthIt = filling.rows > 1 || sync
+    const isWorthIt = filling.rows > 1 || evenAlone
     if (isWorthIt) await (raw === null ? batch.write({ sync }) : raw._write({ sync }))
     if (raw === null || filling.bytes > KEPT_BYTES_MAX) await batch.close()
     else {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import type { KeyRange, Millis, StoreAnswer, StoreNeed, StoreWrite } from '@kvorum/model'
 import { EngineError, GETS_NOW_MAX } from '../engine.js'
@@ -10,6 +9,7 @@ import { hasLostCurrent } from './files.js'
 import { ioError, openError, reasonOf } from './levelErrors.js'
 import { LevelLogs } from './levelLogs.js'
 import { claimInProcess } from './lock.js'
+import { beginMerge, idleDeletes, type BegunMerge } from './manualMerge.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { Moments, type Moment } from './moments.js'
 import type { Database } from './page.js'
@@ -56,8 +56,6 @@ const BLOCK_BYTES = 16 * 1024
  */
 const OPEN_TABLES_MAX = 8_192
 
-const UNUSED_SUFFIX = Buffer.alloc(32)
-
 /** The state store on LevelDB. */
 export class LevelEngine implements StateEngine {
   readonly found: FoundStore
@@ -77,6 +75,11 @@ export class LevelEngine implements StateEngine {
   #lastView = 0
   /** Batches one after the other: two at once could be written in any order. */
   #writes: Promise<unknown> = Promise.resolve()
+  /**
+   * A sweep's merge. LevelDB crashes if it fails to write a table of the buffer or to sync its log meanwhile, so it is asked
+   * for neither: a full buffer waits, and only `#logs` syncs.
+   */
+  #merging: Promise<void> | null = null
   #failure: EngineError | null = null
   #closed = false
   #release = (): void => undefined
@@ -218,8 +221,12 @@ export class LevelEngine implements StateEngine {
 
   async #write(writes: Iterable<StoreWrite>, sync: boolean): Promise<void> {
     this.#guard.prepare()
-    if (this.#buffer.mayBeFull) await this.#moments.endOldSnapshots()
-    const isWritten = await this.#batches.write({ key: MARK_KEY, value: this.#mark }, writes, { sync })
+    if (this.#buffer.mayBeFull) {
+      await this.#merging
+      await this.#moments.endOldSnapshots()
+    }
+    const options = { sync: sync && this.#merging === null, evenAlone: sync }
+    const isWritten = await this.#batches.write({ key: MARK_KEY, value: this.#mark }, writes, options)
     if (!isWritten) return
     this.#moments.batchEnded()
     const logs = await (sync ? this.#logs.sync() : this.#logs.look())
@@ -240,25 +247,16 @@ export class LevelEngine implements StateEngine {
   }
 
   /** A merge first begins a new write buffer and log. Batches wait for that, or old snapshots would lack them (moments.ts). */
-  async #beginMerge({ from, to }: Stretch): Promise<{ readonly merged: Promise<void> }> {
-    // Always written: after a power cut, an empty log would look like one that has lost its batches (gap.ts).
-    await this.#write(await this.#idleDeletes({ from, to }), true)
+  async #beginMerge(stretch: Stretch): Promise<BegunMerge> {
+    const deletes = await idleDeletes(stretch, this.#guard.tables, need => this.#fetchPresent(need))
+    // Written even without deletes: after a power cut, an empty log would look like one that has lost its batches (gap.ts).
+    await this.#write(deletes, true)
     await this.#moments.endOldSnapshots()
-    const newestLog = async (): Promise<number> => (await this.#logs.look()).at(-1)!
-    const old = await newestLog()
-    const merged = this.#db.compactRange(from, to)
-    const ended = merged.then(() => true)
-    while ((await newestLog()) === old) if (await Promise.race([ended, sleep(1, false)])) break
-    this.#deletes.written(await newestLog())
-    return { merged }
-  }
-
-  /** LevelDB rewrites a table of the lowest level only to merge a newer row into it. So a missing row is deleted in each. */
-  async #idleDeletes({ from, to }: Stretch): Promise<StoreWrite[]> {
-    const starts = [from, ...(this.#guard.tables?.startsBetween(from, to) ?? [])]
-    const gets = starts.map(start => Buffer.concat([start, UNUSED_SUFFIX]))
-    const { values } = await this.#fetchPresent({ gets, scans: [] })
-    return gets.filter((_, at) => values[at] === null).map(key => ({ key, value: null }))
+    const begun = await beginMerge(this.#db, this.#logs, stretch)
+    this.#merging = begun.merged.finally(() => (this.#merging = null))
+    this.#buffer.written(begun.log)
+    this.#deletes.written(begun.log)
+    return begun
   }
 
   /** Resolves when no sweep is under way. */
