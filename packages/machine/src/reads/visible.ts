@@ -10,6 +10,7 @@ import {
   type StoreRow,
   type StoreScan,
   successor,
+  toKeyString,
 } from '@kvorum/model'
 import { CorruptRecordError } from '../rows/corrupt.js'
 import type { MergedPage } from '../rows/mergePage.js'
@@ -17,6 +18,7 @@ import { decodeCurrent, decodePast, type PastRecord } from '../rows/record.js'
 import { currentKey, pastKey, rowsOfKeys, TABLES, unescapeKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import { getRows, knownRow, scanRows, type View } from '../rows/view.js'
+import { laterChanges, type LaterChanges, pageEndFor, takeReplaced } from './laterChanges.js'
 
 /** Keys without values are small: counting takes larger pages. */
 const COUNT_ROWS_MAX = 32 * LIMITS.pageRowsMax
@@ -80,7 +82,8 @@ export const visibleAt = (past: PastRecord, revision: Revision): boolean =>
 /**
  * Walks the keys of a range that exist at one revision, in order. Without history to ask it is one scan of the
  * current table. Otherwise the current and the past table are walked side by side, each page of both from one
- * fetch: a version that moves from one to the other between two pages has moved behind the cursor.
+ * fetch: a version that moves from one to the other between two pages has moved behind the cursor. A long walk
+ * at a recent revision scans only the current table, and corrects it by the later changes.
  */
 export interface KeyCursor {
   readonly range: KeyRange
@@ -90,8 +93,19 @@ export interface KeyCursor {
   readonly point: boolean
   current: StoreScan | null
   past: StoreScan | null
+  older: OlderWay
   done: boolean
 }
+
+/** How a walk finds older versions. Most ranges end with their first page, so the choice is made before the second. */
+type OlderWay =
+  | { readonly by: 'firstPage' }
+  | { readonly by: 'secondPage'; readonly rest: KeyRange }
+  | { readonly by: 'corrections'; readonly later: LaterChanges }
+  | { readonly by: 'bothTables' }
+
+const FIRST_PAGE: OlderWay = { by: 'firstPage' }
+const BOTH: OlderWay = { by: 'bothTables' }
 
 /** `reverse` walks only where no history is asked; see `canWalkBack`. */
 export function openCursor(range: KeyRange, revision: Revision, reverse = false): KeyCursor {
@@ -103,6 +117,7 @@ export function openCursor(range: KeyRange, revision: Revision, reverse = false)
     point: isPoint(range),
     current: done ? null : firstScan(TABLES.current, range, reverse),
     past: done ? null : firstScan(TABLES.past, range, false),
+    older: FIRST_PAGE,
     done,
   }
 }
@@ -136,15 +151,55 @@ function* onlyKey(view: View, cursor: KeyCursor): Step<KeyValue[]> {
 export function* nextPage(view: View, cursor: KeyCursor): Step<KeyValue[] | null> {
   if (cursor.done) return null
   if (cursor.point) return yield* onlyKey(view, cursor)
-  if (mustAskPast(view, cursor.revision)) return yield* nextOfBoth(view, cursor)
+  if (mustAskPast(view, cursor.revision)) return yield* nextOlder(view, cursor)
   const page = (yield* scanRows(view, [cursor.current!]))[0]!
   passCurrent(cursor, page.next)
+  return currentAt(view, page.rows, cursor.revision)
+}
+
+function currentAt(view: View, rows: readonly StoreRow[], revision: Revision): KeyValue[] {
   const found: KeyValue[] = []
-  for (const row of page.rows) {
+  for (const row of rows) {
     const kv = decodeCurrent(view.checksum, row.key, userKey(row.key), row.value)
-    if (kv.mod <= cursor.revision) found.push(kv)
+    if (kv.mod <= revision) found.push(kv)
   }
   return found
+}
+
+function* nextOlder(view: View, cursor: KeyCursor): Step<KeyValue[]> {
+  if (view.past()) cursor.older = BOTH
+  if (cursor.older.by === 'secondPage') yield* chooseWay(view, cursor, cursor.older.rest)
+  if (cursor.older.by === 'corrections') return yield* nextCorrected(view, cursor, cursor.older.later)
+  const found = yield* nextOfBoth(view, cursor)
+  if (cursor.older.by === 'firstPage') {
+    const { start, end } = cursor.range
+    const last = found.at(-1)
+    cursor.older = {
+      by: 'secondPage',
+      rest: { start: last === undefined ? start : successor(last.key), end },
+    }
+  }
+  return found
+}
+
+function* chooseWay(view: View, cursor: KeyCursor, rest: KeyRange): Step<void> {
+  const later = isEmptyRange(rest) ? null : yield* laterChanges(view, rest, cursor.revision)
+  cursor.older = later === null ? BOTH : { by: 'corrections', later }
+  if (later === null) return
+  const size = (cursor.current ?? cursor.past)!
+  cursor.current = { ...size, ...rowsOfKeys(TABLES.current, rest) }
+  cursor.past = { ...size, ...rowsOfKeys(TABLES.past, rest) }
+}
+
+function* nextCorrected(view: View, cursor: KeyCursor, later: LaterChanges): Step<KeyValue[]> {
+  const scan = cursor.current!
+  const end = pageEndFor(later)
+  const page = (yield* scanRows(view, [{ ...scan, lt: end ?? scan.lt }]))[0]!
+  const next = page.next ?? end
+  passCurrent(cursor, next)
+  const found = currentAt(view, page.rows, cursor.revision)
+  const replaced = yield* takeReplaced(view, later, next)
+  return replaced.length === 0 ? found : [...found, ...replaced].sort((a, b) => compareBytes(a.key, b.key))
 }
 
 const continueAt = (scan: StoreScan, next: Uint8Array | null): StoreScan | null =>
@@ -264,14 +319,22 @@ export function* countRest(view: View, cursor: KeyCursor): Step<number> {
   let count = 0
   while (!cursor.done) {
     if (cursor.point) return (yield* onlyKey(view, cursor)).length
-    if (mustAskPast(view, cursor.revision)) {
-      count += (yield* nextOfBoth(view, cursor)).length
-      continue
-    }
-    const scan = { ...cursor.current!, values: false, rowsMax: COUNT_ROWS_MAX }
-    const page = (yield* scanRows(view, [scan]))[0]!
-    count += page.rows.length
-    passCurrent(cursor, page.next)
+    if (!mustAskPast(view, cursor.revision)) count += (yield* nextRowKeys(view, cursor)).length
+    else if (cursor.older.by !== 'corrections') count += (yield* nextOlder(view, cursor)).length
+    else return count + (yield* countCorrected(view, cursor, cursor.older.later))
   }
+  return count
+}
+
+function* nextRowKeys(view: View, cursor: KeyCursor): Step<readonly StoreRow[]> {
+  const page = (yield* scanRows(view, [{ ...cursor.current!, values: false, rowsMax: COUNT_ROWS_MAX }]))[0]!
+  passCurrent(cursor, page.next)
+  return page.rows
+}
+
+function* countCorrected(view: View, cursor: KeyCursor, { rows, replaced }: LaterChanges): Step<number> {
+  let count = replaced.length
+  while (!cursor.done)
+    for (const { key } of yield* nextRowKeys(view, cursor)) if (!rows.has(toKeyString(key))) count++
   return count
 }
