@@ -277,3 +277,30 @@ t.test('a semaphore that is released is read again only by the first few who wai
     t.ok(ranges().length <= 2 * 11, 'at most two reads for each key that went')
   })
 })
+
+t.test('a long queue is sorted once by each worker, and its jobs still come in order', async t => {
+  await simulate(ONE_NODE, async ({ db, connect }) => {
+    const queue = db.queue('q')
+    const other = connect().queue('q')
+    const names = Array.from({ length: 200 }, (_, at) => `job ${at}`)
+    for (const name of names) await queue.add(name)
+    const ranges = t.capture(db, 'range', db.range.bind(db))
+    const held = await queue.take()
+    const taken: string[] = []
+    const finish = async (worker: typeof queue, count: number): Promise<void> => {
+      for (let done = 0; done < count; done++) {
+        const job = await worker.take()
+        taken.push(job.text())
+        await job.done()
+      }
+    }
+    await finish(queue, 20)
+    await finish(other, 40)
+    await queue.add('late')
+    await held.release()
+    await finish(queue, 141)
+    t.same(taken, [...names.slice(1, 61), names[0], ...names.slice(61), 'late'])
+    const sorts = ranges().filter(({ args }) => args[1]?.sortBy === 'create')
+    t.equal(sorts.length, 3, 'the first job, those to remember, and the late one')
+  })
+})

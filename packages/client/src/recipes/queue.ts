@@ -10,6 +10,7 @@ import { follow, unfollow, type Follower } from '../linkedSignal.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op, type Comparison, type Txn, type TxnResult } from '../txn.js'
+import { Backlog } from './backlog.js'
 import { nextChange } from './changes.js'
 import { folderOf, untilKnown } from './place.js'
 import { SharedLease, type LeaseUse } from './sharedLease.js'
@@ -34,6 +35,7 @@ export class Queue {
   readonly #folder: Uint8Array
   readonly #jobs: Uint8Array
   readonly #taken: Uint8Array
+  readonly #backlog: Backlog
   /** Of all that was taken here. */
   readonly #lease: SharedLease
 
@@ -45,6 +47,7 @@ export class Queue {
     this.#folder = folder
     this.#jobs = concatBytes(folder, utf8('jobs/'))
     this.#taken = concatBytes(folder, utf8('taken/'))
+    this.#backlog = new Backlog(db, this.#jobs)
     this.#lease = new SharedLease(db, wholeNumber('ttl', options.ttl ?? TTL_DEFAULT, 1))
   }
 
@@ -79,11 +82,8 @@ export class Queue {
     for (;;) {
       const taken = await this.#db.range({ prefix: this.#taken }, { ...options, keysOnly: true })
       const names = new Set(taken.entries.map(({ key }) => toKeyString(key.subarray(this.#taken.length))))
-      const { entries } = await this.#db.range(
-        { prefix: this.#jobs },
-        { ...options, sortBy: 'create', order: 'ascending', limit: names.size + 1 },
-      )
-      const first = entries.find(({ key }) => !names.has(toKeyString(key.subarray(this.#jobs.length))))
+      const isFree = (key: Uint8Array): boolean => !names.has(toKeyString(key.subarray(this.#jobs.length)))
+      const first = await this.#backlog.first(isFree, names.size, options)
       const job = first === undefined ? null : await this.#claim(first, options.signal)
       if (job !== null) return job
       // Something is added, given back, or taken by somebody who was quicker.
