@@ -12,6 +12,7 @@ import {
   type RangeReply,
 } from '@kvorum/model'
 import { createReader, overlaySnapshot, readRange, runStep } from '@kvorum/machine'
+import { historyKey } from '#src/rows/rowKeys.js'
 import { createRandom } from './random.js'
 import { createShard, execute, flush, purge, type Shard } from './shard.js'
 
@@ -63,6 +64,24 @@ t.test('keys at a recent revision are counted without their values', async t => 
   t.equal(count, 4_000)
   t.ok(values < 3 * LIMITS.pageRowsMax, `${values} values`)
 })
+
+/** More keys than fit one page. */
+function withPods(): { shard: Shard; pods: KeyRange; revision: number } {
+  const shard = createShard()
+  for (let key = 0; key < 3 * LIMITS.pageRowsMax; key++) put(shard, `pod/${key}`, 'old')
+  return { shard, pods: prefixRange(utf8('pod/')), revision: shard.machine.revision }
+}
+
+t.test(
+  'a damaged history row of another key, which may be of another shard, is left to its owner',
+  async t => {
+    const { shard, pods, revision } = withPods()
+    const key = historyKey(put(shard, 'other', ''), 0, utf8('other'))
+    flush(shard)
+    shard.store.write([{ key, value: utf8('damaged') }])
+    t.equal(readCounting(shard, rangeOp(pods, { revision })).count, 3 * LIMITS.pageRowsMax)
+  },
+)
 
 for (const seed of [1, 2, 3])
   t.test(`ranges at older revisions show what was there, seed ${seed}`, async t => {

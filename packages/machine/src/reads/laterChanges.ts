@@ -47,8 +47,9 @@ export function* laterChanges(view: View, range: KeyRange, revision: Revision): 
   for (const row of page.rows) {
     const key = parseHistoryKey(row.key)?.key
     if (key === undefined) throw new CorruptRecordError(row.key, 'not a history row')
-    const { prev } = decodeHistory(view.checksum, row.key, row.value)
+    // The row may be another shard's. Damage found here would be blamed on this one.
     if (!rangeContains(range, key)) continue
+    const { prev } = decodeHistory(view.checksum, row.key, row.value)
     const name = toKeyString(currentKey(key))
     rows.add(name)
     if (prev !== 0 && prev <= revision) replaced.set(name, { key, mod: prev })
