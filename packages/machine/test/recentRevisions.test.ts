@@ -11,10 +11,10 @@ import {
   type RangeOp,
   type RangeReply,
 } from '@kvorum/model'
-import { createReader, overlaySnapshot, readRange, runStep } from '@kvorum/machine'
+import { createReader, overlaySnapshot, readPart, readRange, runStep } from '@kvorum/machine'
 import { historyKey } from '#src/rows/rowKeys.js'
 import { createRandom } from './random.js'
-import { createShard, execute, flush, purge, type Shard } from './shard.js'
+import { createShard, execute, flush, purge, read, type Shard } from './shard.js'
 
 const PLAIN = { lease: NO_LEASE, prevKv: false, ignoreValue: false, ignoreLease: false }
 const put = (shard: Shard, key: string, value: string): number =>
@@ -82,6 +82,15 @@ t.test(
     t.equal(readCounting(shard, rangeOp(pods, { revision })).count, 3 * LIMITS.pageRowsMax)
   },
 )
+
+t.test('a late read of a transaction does not take compacted versions for damage', async t => {
+  const { shard, pods } = withPods()
+  const revision = remove(shard, pods)
+  execute(shard, { kind: 'compact', revision })
+  purge(shard)
+  const op = { kind: 'delete', range: pods, prevKv: true } as const
+  t.doesNotThrow(() => read(shard, reader => readPart(reader, op, [], revision)))
+})
 
 for (const seed of [1, 2, 3])
   t.test(`ranges at older revisions show what was there, seed ${seed}`, async t => {

@@ -35,9 +35,12 @@ const CHANGES_MAX = 8 * LIMITS.pageRowsMax
 /** Values come with the versions: few at a time, so that large ones do not fill the memory. */
 const VERSIONS_MAX = 64
 
-/** Null: there are too many. Not for a view with a half-written command, whose changes lie beyond its revision. */
+/**
+ * Null: there are too many, or some are compacted. Not for a view with a half-written command, whose changes lie beyond its
+ * revision.
+ */
 export function* laterChanges(view: View, range: KeyRange, revision: Revision): Step<LaterChanges | null> {
-  if (view.revision - revision > CHANGES_MAX) return null
+  if (revision < view.compactRevision || view.revision - revision > CHANGES_MAX) return null
   const later = { gte: historyStart(revision + 1), lt: historyStart(view.revision + 1) }
   const size = { rowsMax: CHANGES_MAX, bytesMax: LIMITS.pageBytesMax }
   const page = (yield* scanRows(view, [{ ...later, ...size, reverse: false, values: true }]))[0]!

@@ -38,6 +38,7 @@ export function createReader(
   const view: View = {
     checksum,
     revision: machine.revision,
+    compactRevision,
     past: () => applying !== 0,
     lookup: key => layersGet(layers, key),
     layers: () => layers,
@@ -53,6 +54,7 @@ export const commandView = (machine: Machine, overlay: Overlay, prefetched: Pref
 class CommandView implements View {
   readonly checksum: Checksum
   readonly revision: Revision
+  readonly compactRevision: Revision
   readonly #machine: Machine
   readonly #overlay: Overlay
   #ahead: Ahead
@@ -60,6 +62,7 @@ class CommandView implements View {
   constructor(machine: Machine, overlay: Overlay, prefetched: Prefetched | null) {
     this.checksum = machine.checksum
     this.revision = machine.revision
+    this.compactRevision = machine.compactRevision
     this.#machine = machine
     this.#overlay = overlay
     this.#ahead = createAhead(prefetched)

@@ -28,6 +28,8 @@ export interface Prefetched {
 export interface View {
   readonly checksum: Checksum
   readonly revision: Revision
+  /** Below it, history rows and the versions they name may be gone. */
+  readonly compactRevision: Revision
   past(): boolean
   /** A row in the layers of now; undefined where they do not know it. */
   lookup(key: Uint8Array): Uint8Array | null | undefined
