@@ -23,8 +23,11 @@ for (const [name, skip, start] of SERVERS)
     for (const pipelining of [true, false]) {
       const db = await connect({ endpoints, pipelining })
       t.teardown(() => db.close())
-      // So many that the stream is open before anything is compared.
-      for (let i = 0; i < 5; i++) await Promise.all(Array.from({ length: 100 }, () => db.get('none')))
+      // A node that connects late gets one read per round until its stream opens, so that may take many rounds.
+      for (let tries = 0; tries < 20; tries++) {
+        for (let i = 0; i < 10; i++) await Promise.all(Array.from({ length: 100 }, () => db.get('none')))
+        if (name !== 'kvorum' || (await streams(endpoints)) === 3) break
+      }
       seen.push(await answers(db, db.namespace(pipelining ? 'a/' : 'b/')))
       if (name === 'kvorum') t.equal(await streams(endpoints), 3, 'one to each node, and none without it')
     }
