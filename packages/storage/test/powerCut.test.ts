@@ -17,7 +17,8 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
-import t from 'tap'
+import t, { type Test } from 'tap'
+import type { StoreWrite } from '@kvorum/model'
 import { LevelEngine } from '@kvorum/storage'
 import { chance, pick } from './rig.js'
 
@@ -39,9 +40,19 @@ const isLog = (name: string): boolean => name.endsWith('.log')
 const rowKey = (batch: number): Buffer => Buffer.from(`row ${String(batch).padStart(6, '0')}`)
 const LAST = Buffer.from('last')
 
-/** The files at one moment; taken again where LevelDB was making tables of its logs meanwhile. */
+const numberedBatch = (batch: number, random: () => number): StoreWrite[] => [
+  { key: rowKey(batch), value: Buffer.alloc(1 + pick(random, 6_000), batch) },
+  { key: LAST, value: Buffer.from(`${batch}`) },
+]
+
+/**
+ * Copies the files as they were at one moment. LevelDB's thread keeps running, but only appends, so the copy is repeated until
+ * no name or size has changed. Otherwise it could have half a table, and a later manifest that lists the whole.
+ */
 function copyStore(from: string, to: string): void {
-  const seen = (): string => readdirSync(from).sort().join()
+  const withSize = (name: string): string =>
+    `${name} ${statSync(join(from, name), { throwIfNoEntry: false })?.size}`
+  const seen = (): string => readdirSync(from).sort().map(withSize).join()
   for (;;) {
     const before = seen()
     rmSync(to, { recursive: true, force: true })
@@ -73,7 +84,7 @@ class Synced {
   }
 
   /** Every other sync is one of the engine's own: from now on they are noted. */
-  async watch(): Promise<void> {
+  async watch(t: Test): Promise<void> {
     const handle = await open(join(this.#store, 'CURRENT'))
     const handles = Object.getPrototypeOf(handle) as FileHandle
     await handle.close()
@@ -133,20 +144,13 @@ t.test('a power cut leaves a moment that was, at every point of a run', async t 
   const engine = await LevelEngine.open(store, options)
   const synced = new Synced(store)
   synced.noteNewest()
-  await synced.watch()
+  await synced.watch(t)
   let lastSynced = -1
   let holes = 0
   let cuts = 0
   for (let batch = 0; batch < 300; batch++) {
     const sync = random() < 0.02
-    const value = Buffer.alloc(1 + pick(random, 6_000), batch)
-    await engine.batch(
-      [
-        { key: rowKey(batch), value },
-        { key: LAST, value: Buffer.from(`${batch}`) },
-      ],
-      { sync },
-    )
+    await engine.batch(numberedBatch(batch, random), { sync })
     if (sync) {
       synced.noteNewest()
       lastSynced = batch
@@ -168,6 +172,66 @@ t.test('a power cut leaves a moment that was, at every point of a run', async t 
   }
   t.ok(cuts > 5, `${cuts} times something was behind a gap`)
   t.ok(holes > 5, `LevelDB alone left a hole ${holes} times`)
+  await engine.close()
+})
+
+/** Returns a function that waits for the next merge to begin. For the engine, that merge lasts until its result is called. */
+function holdMerges(t: Test): () => Promise<() => void> {
+  const level = ClassicLevel.prototype as unknown as { compactRange(...keys: unknown[]): Promise<void> }
+  const merge = Reflect.get(level, 'compactRange')
+  let begun = (end: () => void): void => end()
+  t.capture(level, 'compactRange', async function (this: unknown, ...keys: unknown[]) {
+    await Promise.all([merge.apply(this, keys), new Promise<void>(begun)])
+  })
+  return () => new Promise(resolve => (begun = resolve))
+}
+
+const SWEEPS = 20
+
+t.test('a power cut during a sweep loses no synced batch, and leaves no gap', async t => {
+  const random = chance(12)
+  // On disk: a sweep needs more free space than a container has in /dev/shm.
+  const [store, copy] = [t.testdir(), join(directory, 'swept-copy')]
+  let now = 0
+  let sweeps = 0
+  // By this clock, every scan is slow.
+  const engine = await LevelEngine.open(store, { clock: () => (now += 5), swept: () => sweeps++ })
+  const synced = new Synced(store)
+  synced.noteNewest()
+  await synced.watch(t)
+  const nextMerge = holdMerges(t)
+  const deletes = Array.from({ length: 12_000 }, (_, at) => ({ key: Buffer.from(`b${at}`), value: null }))
+  const scan = {
+    gte: Buffer.from('a'),
+    lt: Buffer.from('b'),
+    reverse: false,
+    values: true,
+    rowsMax: 1,
+    bytesMax: 1,
+  }
+  let batch = 0
+  let lastSynced = -1
+  for (let round = 0; round < SWEEPS; round++) {
+    await engine.batch(deletes, { sync: false })
+    const begun = nextMerge()
+    now += 1e6
+    await engine.fetch({ gets: [], scans: [scan] })
+    const end = await begun
+    for (let nth = 0; nth < 4; nth++, batch++) {
+      const sync = random() < 0.5
+      await engine.batch(numberedBatch(batch, random), { sync })
+      if (sync) lastSynced = batch
+      copyStore(store, copy)
+      synced.cut(copy, random)
+      await (await LevelEngine.open(copy)).close()
+      const { last, count } = await rowsIn(copy)
+      if (last < lastSynced || count !== last + 1)
+        t.fail(`batch ${batch}: ${count} rows up to ${last}, synced up to ${lastSynced}`)
+    }
+    end()
+    await engine.swept
+  }
+  t.equal(sweeps, SWEEPS)
   await engine.close()
 })
 
