@@ -2,6 +2,7 @@ import {
   copyPart,
   groupId,
   replicaId,
+  type ClientRequest,
   type ClientResult,
   type Entry,
   type GroupId,
@@ -18,9 +19,9 @@ import type { Parcel } from './types.js'
 import { rangeFromWire, rangeToWire } from './wire.js'
 
 /**
- * The messages that a put needs, of which thousands travel a second: entries and their acknowledgements, puts that are sent on
- * to the leader, and their answers. They are written and read without the library, and byte for byte as with it. Everything
- * unusual about them is left to it.
+ * The messages that are sent thousands of times a second: entries and their acknowledgements, forwarded writes, the steps of
+ * cross-shard transactions, and their answers. They are written and read without the library, but with the same bytes. Anything
+ * unusual is left to the library.
  */
 
 type Request = Extract<Parcel, { kind: 'request' }>
@@ -84,15 +85,19 @@ function writeEntries(out: PlainWriter, { prevTerm, commit, entries }: Append): 
 }
 
 function writeRequest(out: PlainWriter, { id, group, request }: Request): boolean {
-  if (request.kind !== 'write' || request.authority !== undefined) return false
+  if ((request.kind !== 'write' && request.kind !== 'transaction') || request.authority !== undefined)
+    return false
   out.list(4)
   out.number(KINDS.request)
   out.number(id)
   out.number(group)
   out.list(3)
-  out.number(REQUESTS.write)
-  out.list(request.ranges.length)
-  for (const range of request.ranges) out.bytes(rangeToWire(range))
+  out.number(REQUESTS[request.kind])
+  if (request.kind === 'transaction') out.number(request.group)
+  else {
+    out.list(request.ranges.length)
+    for (const range of request.ranges) out.bytes(rangeToWire(range))
+  }
   out.bytes(request.command)
   return true
 }
@@ -192,8 +197,24 @@ function readEntries(payload: Buffer, input: PlainReader, prevIndex: number): En
 function readRequest(payload: Buffer, input: PlainReader): Parcel | null {
   const id = input.number()
   const group = groupId(input.number())
-  const length = input.list()
-  if (input.number() !== REQUESTS.write || length !== 3) return null
+  if (input.list() !== 3) return null
+  const kind = input.number()
+  const request =
+    kind === REQUESTS.write
+      ? readWrite(payload, input)
+      : kind === REQUESTS.transaction
+        ? readStep(input)
+        : null
+  return request === null ? null : { kind: 'request', id, group, request }
+}
+
+const readStep = (input: PlainReader): ClientRequest => ({
+  kind: 'transaction',
+  group: groupId(input.number()),
+  command: input.copy(),
+})
+
+function readWrite(payload: Buffer, input: PlainReader): ClientRequest | null {
   const begin = input.at
   const count = input.list()
   if (count > ITEMS_MAX) return null
@@ -203,7 +224,7 @@ function readRequest(payload: Buffer, input: PlainReader): Parcel | null {
   const again = new PlainReader(payload, begin)
   const ranges: KeyRange[] = []
   for (let left = again.list(); left > 0; left--) ranges.push(rangeFromWire(again.copy()))
-  return { kind: 'request', id, group, request: { kind: 'write', ranges, command: again.copy() } }
+  return { kind: 'write', ranges, command: again.copy() }
 }
 
 function readReply(input: PlainReader): Parcel | null {
