@@ -426,7 +426,7 @@ export function finish(
   entry: EntryWrites,
   at: Omit<CommittedEntry, 'data'>,
   outcome: EntryOutcome,
-  remember: (result: Result<Uint8Array>) => void = () => undefined,
+  remember?: (result: Result<Uint8Array>) => void,
 ): Applied {
   const { machine } = entry
   const refused = 'error' in outcome
@@ -450,7 +450,7 @@ export function finish(
   machine.logicalBytes += entry.logicalDelta
   machine.keys += entry.keysDelta
   const result = refused ? { ok: false as const, error: outcome.error } : ok(encodeReply(outcome.reply))
-  remember(result)
+  remember?.(result)
   machine.applied = at.index
   machine.appliedTerm = at.term
   machine.digest = chainDigest(machine, refused, entry.sum)

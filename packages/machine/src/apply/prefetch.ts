@@ -1,6 +1,7 @@
 import {
   type Checksum,
   decodeWork,
+  equalBytes,
   intersectRanges,
   isEmptyRange,
   isPoint,
@@ -109,14 +110,15 @@ function workNeeds(machine: Machine, work: TransactionWork): StoreNeed {
 function footprintOf(op: Op, own: KeyRange): StoreNeed {
   if (op.kind === 'put')
     return rangeContains(own, op.key) ? { gets: [currentKey(op.key)], scans: [] } : NO_NEED
-  const footprint: Footprint = { own, seen: new Set(), gets: [], scans: [] }
+  const footprint: Footprint = { own, seen: null, gets: [], scans: [] }
   addOp(footprint, op)
   return { gets: footprint.gets, scans: footprint.scans }
 }
 
 interface Footprint {
   readonly own: KeyRange
-  readonly seen: Set<string>
+  /** `gets` as strings, once they are too many to search. */
+  seen: Set<string> | null
   readonly gets: Uint8Array[]
   readonly scans: StoreScan[]
 }
@@ -143,10 +145,16 @@ function addOp(footprint: Footprint, op: Op): void {
 function addKey(footprint: Footprint, key: Uint8Array): void {
   if (!rangeContains(footprint.own, key)) return
   const row = currentKey(key)
-  const text = toKeyString(row)
-  if (footprint.seen.has(text)) return
-  footprint.seen.add(text)
-  footprint.gets.push(row)
+  if (isNew(footprint, row)) footprint.gets.push(row)
+}
+
+const SEARCHED_MAX = 8
+
+function isNew(footprint: Footprint, row: Uint8Array): boolean {
+  const { gets } = footprint
+  if (gets.length < SEARCHED_MAX) return !gets.some(other => equalBytes(other, row))
+  const seen = (footprint.seen ??= new Set(gets.map(toKeyString)))
+  return seen.add(toKeyString(row)).size > gets.length
 }
 
 function addRange(footprint: Footprint, range: KeyRange): void {

@@ -4,11 +4,9 @@ import {
   type KeptReply,
   type KvError,
   type Judgement,
-  ok,
   passesFence,
   refuse,
   type Reply,
-  type Result,
   type Revision,
   type SessionTag,
   type ShardCommand,
@@ -26,7 +24,7 @@ import { keepAnswer } from '../state/keepAnswer.js'
 import type { Machine } from '../state/machine.js'
 import { openSession } from '../state/openSession.js'
 import { guardRefusal } from '../state/quota.js'
-import { judgeOp } from '../transactions/transactionJudgement.js'
+import { type JudgedShard, judgeOp } from '../transactions/transactionJudgement.js'
 import { writePart } from '../transactions/transactionPart.js'
 import { type Applied, type CommittedEntry, finish, type Worked, writeRevisions } from './apply.js'
 
@@ -69,86 +67,77 @@ export function* workTransaction(
   overlay: Overlay,
   at: CommittedEntry,
   prefetched: Prefetched | null,
-  { task, remembered, keep, commit }: TransactionEntry,
+  transaction: TransactionEntry,
 ): Step<Worked> {
-  const view = commandView(machine, overlay, prefetched)
-  const stamp = task.kind === 'carryOut' ? task.revision : null
-  const entry = openEntry(machine, overlay, stamp)
-  const outcome = yield* carryOut(entry, view, at, task)
-  if (!outcome.ok) return { entry, show: () => finish(entry, at, { error: outcome.error }) }
+  const { task } = transaction
+  const entry = openEntry(machine, overlay, stampOf(task))
+  switch (task.kind) {
+    case 'prepare': {
+      const view = commandView(machine, overlay, prefetched)
+      const error = yield* refusedPrepare(machine, view, at, task.work)
+      if (error !== null) return refused(entry, at, error)
+      // That there is such a lease, its home has looked at; which keys it has, the locks say.
+      const judgement = isOperation(task.work)
+        ? yield* judgeOp(judgedShard(machine, view), task.work.op)
+        : { compares: [], puts: [], compactRevision: machine.compactRevision }
+      return done(entry, at, transaction, task.reply(judgement))
+    }
+    case 'carryOut': {
+      const learn = yield* workPart(entry, commandView(machine, overlay, prefetched), task)
+      return done(entry, at, transaction, task.reply, learn)
+    }
+    case 'refuse':
+      return refused(entry, at, task.error)
+    case 'note':
+      return done(entry, at, transaction, task.reply)
+  }
+}
+
+const stampOf = (task: TransactionTask): Revision | null => (task.kind === 'carryOut' ? task.revision : null)
+
+const refused = (entry: EntryWrites, at: CommittedEntry, error: KvError): Worked => ({
+  entry,
+  show: () => finish(entry, at, { error }),
+})
+
+/** `learn`: what becomes of the state when the entry is shown. */
+function done(
+  entry: EntryWrites,
+  { index, term }: CommittedEntry,
+  { task, remembered, keep, commit }: TransactionEntry,
+  reply: Reply,
+  learn: (() => void) | null = null,
+): Worked {
+  const { machine, overlay } = entry
   if (isFull(entry)) becomeLong(entry)
   // Last, and not for a long command to see: it is carried out again from what was remembered before it.
   const show = (): Applied => {
     if (remembered !== null) writeRevisions(entry, remembered)
-    const { reply, learn } = outcome.value
-    return finish(
-      entry,
-      { index: at.index, term: at.term, stamp },
-      {
-        reply,
-        commit: () => {
-          learn()
-          commit()
-        },
-      },
-      () => {
-        if (keep !== undefined) addToSum(entry, keepAnswer(machine, overlay, keep.tag, keep.reply))
-      },
-    )
+    learn?.()
+    commit()
+    if (keep !== undefined) addToSum(entry, keepAnswer(machine, overlay, keep.tag, keep.reply))
+    return finish(entry, { index, term, stamp: stampOf(task) }, { reply })
   }
   return { entry, show }
 }
 
-/** `learn`: what becomes of the state when the entry is shown. */
-interface Done {
-  readonly reply: Reply
-  readonly learn: () => void
-}
-
-const done = (reply: Reply, learn: () => void = () => undefined): Result<Done> => ok({ reply, learn })
-
-function* carryOut(
-  entry: EntryWrites,
-  view: View,
-  at: CommittedEntry,
-  task: TransactionTask,
-): Step<Result<Done>> {
-  switch (task.kind) {
-    case 'prepare': {
-      const { machine } = entry
-      const refused = yield* refusedPrepare(machine, view, at, task.work)
-      if (refused !== null) return { ok: false, error: refused }
-      return done(task.reply(yield* judge(machine, view, task.work)))
-    }
-    case 'carryOut':
-      return done(task.reply, yield* workPart(entry, view, task))
-    case 'refuse':
-      return { ok: false, error: task.error }
-    case 'note':
-      return done(task.reply)
-  }
-}
-
-function* judge(machine: Machine, view: View, work: TransactionWork): Step<Judgement> {
-  const { revision, compactRevision, range } = machine
-  // That there is such a lease, its home has looked at; which keys it has, the locks say.
-  if (!isOperation(work)) return { compares: [], puts: [], compactRevision }
-  const hasLease = machine.leases.has.bind(machine.leases)
-  return yield* judgeOp({ view, revision, compactRevision, range, hasLease, home: isHome(machine) }, work.op)
+function judgedShard(machine: Machine, view: View): JudgedShard {
+  const { revision, compactRevision, range, leases } = machine
+  return { view, revision, compactRevision, range, hasLease: id => leases.has(id), home: isHome(machine) }
 }
 
 function* workPart(
   entry: EntryWrites,
   view: View,
   { work, branches }: Extract<TransactionTask, { kind: 'carryOut' }>,
-): Step<() => void> {
+): Step<(() => void) | null> {
   if (work.kind === 'revoke') return yield* endLease(entry, view, work.lease)
   if (work.kind === 'lend')
     return isHome(entry.machine)
       ? attachElsewhere(entry, [work.lease], [work.range])
       : openSession(entry, work.session, work.lease)
   yield* writePart(entry, view, work.op, branches)
-  if (work.kind === 'op' || !isHome(entry.machine)) return () => undefined
+  if (work.kind === 'op' || !isHome(entry.machine)) return null
   return attachElsewhere(entry, work.leases, work.ranges)
 }
 

@@ -1,28 +1,22 @@
-import {
-  addRange,
-  compareBytes,
-  type KeyRange,
-  type KeyValue,
-  rangeContains,
-  toKeyString,
-} from '@kvorum/model'
+import { addRange, compareBytes, type KeyRange, type KeyValue, rangeContains } from '@kvorum/model'
 
 /**
  * What a transaction has written so far, laid over the state before it for its own reads. Puts are records;
  * deletes are ranges, because they can be of millions of keys. No put lies in a deleted range (checkOp).
  */
 export interface OwnWrites {
-  readonly puts: Map<string, KeyValue>
+  /** No key is put twice. */
+  readonly puts: KeyValue[]
   /** Sorted and disjoint. */
   deletes: readonly KeyRange[]
 }
 
-export const createOwnWrites = (): OwnWrites => ({ puts: new Map(), deletes: [] })
+export const createOwnWrites = (): OwnWrites => ({ puts: [], deletes: [] })
 
-export const hasOwnWrites = (own: OwnWrites): boolean => own.puts.size > 0 || own.deletes.length > 0
+export const hasOwnWrites = (own: OwnWrites): boolean => own.puts.length > 0 || own.deletes.length > 0
 
 export const addOwnPut = (own: OwnWrites, kv: KeyValue): void => {
-  own.puts.set(toKeyString(kv.key), kv)
+  own.puts.push(kv)
 }
 
 export function addOwnDelete(own: OwnWrites, range: KeyRange): void {
@@ -44,6 +38,6 @@ export function ownDeleted(own: OwnWrites, key: Uint8Array): boolean {
 /** The puts of a range in key order. */
 export function ownPuts(own: OwnWrites, range: KeyRange): KeyValue[] {
   const found: KeyValue[] = []
-  for (const kv of own.puts.values()) if (rangeContains(range, kv.key)) found.push(kv)
+  for (const kv of own.puts) if (rangeContains(range, kv.key)) found.push(kv)
   return found.sort((a, b) => compareBytes(a.key, b.key))
 }

@@ -27,19 +27,27 @@ const mustAskPast = (view: View, revision: Revision): boolean => revision < view
 
 /** The version of one key that is visible at `revision`; null: there is none. */
 export function* lookup(view: View, key: Uint8Array, revision: Revision): Step<KeyValue | null> {
-  const known = knownRow(view, currentKey(key))
-  if (known !== undefined && !mustAskPast(view, revision)) return decodeCurrentAt(view, key, known, revision)
-  return (yield* lookupMany(view, [key], revision))[0] ?? null
+  const known = lookupNow(view, key, revision)
+  return known === undefined ? ((yield* lookupMany(view, [key], revision))[0] ?? null) : known
 }
 
-/** The same for several keys, in their order, with one fetch. */
+/** The same without a generator, which costs more than the lookup. Undefined: the store has to be asked. */
+export function lookupNow(view: View, key: Uint8Array, revision: Revision): KeyValue | null | undefined {
+  if (mustAskPast(view, revision)) return undefined
+  const rowKey = currentKey(key)
+  const row = knownRow(view, rowKey)
+  return row === undefined ? undefined : decodeCurrentAt(view, rowKey, key, row, revision)
+}
+
+/** `lookup` for several keys, in their order, with one fetch. */
 export function* lookupMany(
   view: View,
   keys: readonly Uint8Array[],
   revision: Revision,
 ): Step<(KeyValue | null)[]> {
-  const rows = yield* getRows(view, keys.map(currentKey))
-  const found = rows.map((row, i) => decodeCurrentAt(view, keys[i]!, row, revision))
+  const rowKeys = keys.map(currentKey)
+  const rows = yield* getRows(view, rowKeys)
+  const found = rows.map((row, i) => decodeCurrentAt(view, rowKeys[i]!, keys[i]!, row, revision))
   if (!mustAskPast(view, revision)) return found
   for (let i = 0; i < keys.length; i++) {
     if (found[i] === null) found[i] = yield* lookupPast(view, keys[i]!, revision)
@@ -49,12 +57,13 @@ export function* lookupMany(
 
 function decodeCurrentAt(
   view: View,
+  rowKey: Uint8Array,
   key: Uint8Array,
   row: Uint8Array | null,
   revision: Revision,
 ): KeyValue | null {
   if (row === null) return null
-  const kv = decodeCurrent(view.checksum, currentKey(key), key, row)
+  const kv = decodeCurrent(view.checksum, rowKey, key, row)
   return kv.mod <= revision ? kv : null
 }
 

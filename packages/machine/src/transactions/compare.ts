@@ -12,7 +12,7 @@ import {
   type Revision,
   unreachable,
 } from '@kvorum/model'
-import { lookupMany, nextPage, openCursor } from '../reads/visible.js'
+import { lookupMany, lookupNow, nextPage, openCursor } from '../reads/visible.js'
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
 
@@ -31,6 +31,21 @@ export function* comparesHold(view: View, revision: Revision, compares: readonly
     if (!isPoint(compare.range) && !(yield* holdsForRange(view, revision, compare))) return false
   }
   return true
+}
+
+/** The same if all are about single keys that are in memory; otherwise undefined. */
+export function comparesHoldNow(
+  view: View,
+  revision: Revision,
+  compares: readonly Compare[],
+): boolean | undefined {
+  let holds = true
+  for (const compare of compares) {
+    const kv = isPoint(compare.range) ? lookupNow(view, compare.range.start, revision) : undefined
+    if (kv === undefined) return undefined
+    holds &&= holdsForKey(compare, kv)
+  }
+  return holds
 }
 
 function* holdsForRange(view: View, revision: Revision, compare: Compare): Step<boolean> {

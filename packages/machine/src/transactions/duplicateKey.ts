@@ -14,8 +14,10 @@ interface Writes {
  * etcd lets one case through, by its order of checks: a put in a nested transaction and a later sibling that
  * deletes it. Here that is refused as well, because a key has one change per revision.
  */
-export const hasDuplicateKey = (op: TxnOp): boolean =>
-  branchWrites(op.success) === null || branchWrites(op.failure) === null
+export const hasDuplicateKey = (op: TxnOp): boolean => changesTwice(op.success) || changesTwice(op.failure)
+
+const changesTwice = (branch: readonly Op[]): boolean =>
+  (branch.length > 1 || branch[0]?.kind === 'txn') && branchWrites(branch) === null
 
 /** All that the branch may write; null: a key may be changed twice. */
 function branchWrites(ops: readonly Op[]): Writes | null {

@@ -37,15 +37,17 @@ export function* judgeOp(shard: JudgedShard, op: Op): Step<Judgement> {
   const compares: PieceVerdict[] = []
   for (const compare of comparesOf(op)) compares.push(yield* judgePiece(shard, compare))
   const puts: PutFacts[] = []
-  for (const put of putsOf(op)) puts.push(yield* factsOf(shard, put))
+  for (const put of putsOf(op)) {
+    const isOwn = rangeContains(shard.range, put.key)
+    const asksKey = isOwn && (put.ignoreValue || put.ignoreLease)
+    const keyExists = asksKey && (yield* lookup(shard.view, put.key, shard.revision)) !== null
+    puts.push(factsOf(shard, put, isOwn, keyExists))
+  }
   return { compares, puts, compactRevision: shard.compactRevision }
 }
 
-function* factsOf(shard: JudgedShard, put: PutOp): Step<PutFacts> {
-  const isOwn = rangeContains(shard.range, put.key)
+function factsOf(shard: JudgedShard, put: PutOp, isOwn: boolean, keyExists: boolean): PutFacts {
   if (!isOwn && (put.lease === NO_LEASE || !shard.home)) return null
-  const asksKey = put.ignoreValue || put.ignoreLease
-  const keyExists = isOwn && asksKey && (yield* lookup(shard.view, put.key, shard.revision)) !== null
   return { keyExists, leaseExists: put.lease === NO_LEASE || shard.hasLease(put.lease) }
 }
 

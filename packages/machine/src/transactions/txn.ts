@@ -7,6 +7,7 @@ import {
   type OpReply,
   type PutOp,
   type DeleteOp,
+  type RangeOp,
   refuse,
   type Result,
   type Revision,
@@ -15,12 +16,12 @@ import {
 } from '@kvorum/model'
 import { addOwnDelete, addOwnPut, createOwnWrites, ownDeleted, type OwnWrites } from '../reads/ownWrites.js'
 import { chargeOf, checkRevision, readRangeOp, type RangeSource } from '../reads/rangeRead.js'
-import { lookup, nextPage, openCursor } from '../reads/visible.js'
+import { lookup, lookupNow, nextPage, openCursor } from '../reads/visible.js'
 import { currentKey } from '../rows/rowKeys.js'
 import { NO_NEED, type Step } from '../rows/step.js'
 import { warmRows } from '../rows/view.js'
 import { type EntryWrites, isFull, spill, writeDelete, writePut } from '../state/entryWrites.js'
-import { comparesHold } from './compare.js'
+import { comparesHold, comparesHoldNow } from './compare.js'
 
 /** An operation with its transactions resolved: only the chosen branches are left. */
 export type Plan =
@@ -29,14 +30,19 @@ export type Plan =
 
 /** Branches are chosen on the state before the whole operation, at every depth. */
 export function* planOp(source: RangeSource, op: Op, counter = { next: 0 }): Step<Plan> {
-  if (op.kind !== 'txn') return { kind: 'leaf', op, position: counter.next++ }
-  const succeeded = yield* comparesHold(source.view, source.revision, op.compares)
+  if (op.kind !== 'txn') return leafOf(op, counter.next++)
+  const { view, revision } = source
+  const succeeded =
+    comparesHoldNow(view, revision, op.compares) ?? (yield* comparesHold(view, revision, op.compares))
   const parts: Plan[] = []
-  for (const nested of succeeded ? op.success : op.failure) {
-    parts.push(yield* planOp(source, nested, counter))
-  }
+  for (const nested of succeeded ? op.success : op.failure)
+    parts.push(
+      nested.kind === 'txn' ? yield* planOp(source, nested, counter) : leafOf(nested, counter.next++),
+    )
   return { kind: 'txn', succeeded, parts }
 }
+
+const leafOf = (op: Leaf['op'], position: number): Leaf => ({ kind: 'leaf', op, position })
 
 /** An answer that says that nothing was changed, at the revision that the oracle gave the command. */
 export function unchangedAt(reply: OpReply, revision: Revision): OpReply {
@@ -117,11 +123,17 @@ function pointRow({ op }: Leaf): Uint8Array | null {
 }
 
 /** Carries out the plan and answers. A refusal comes before any write has left the entry. */
-export function* runPlan(run: Run, plan: Plan): Step<Result<OpReply>> {
-  if (plan.kind === 'leaf') {
-    if (++run.operations % OPERATIONS_PER_TURN === 0) yield NO_NEED
-    return yield* runLeaf(run, plan)
-  }
+export function runPlan(run: Run, plan: Plan): Step<Result<OpReply>> {
+  if (plan.kind === 'txn') return runParts(run, plan)
+  return ++run.operations % OPERATIONS_PER_TURN === 0 ? runInNextTurn(run, plan) : runLeaf(run, plan)
+}
+
+function* runInNextTurn(run: Run, leaf: Leaf): Step<Result<OpReply>> {
+  yield NO_NEED
+  return yield* runLeaf(run, leaf)
+}
+
+function* runParts(run: Run, plan: Exclude<Plan, Leaf>): Step<Result<OpReply>> {
   const responses: OpReply[] = []
   for (const part of plan.parts) {
     const reply = yield* runPlan(run, part)
@@ -133,26 +145,30 @@ export function* runPlan(run: Run, plan: Plan): Step<Result<OpReply>> {
   return ok({ kind: 'txn', succeeded: plan.succeeded, revision, before: source.revision, responses })
 }
 
-function* runLeaf(run: Run, { op, position }: Leaf): Step<Result<OpReply>> {
+function runLeaf(run: Run, { op, position }: Leaf): Step<Result<OpReply>> {
   switch (op.kind) {
     case 'put':
-      return yield* runPut(run, op, position)
+      return runPut(run, op, position)
     case 'delete':
-      return yield* runDelete(run, op, position)
-    case 'range': {
-      const read = yield* readRangeOp(run.source, op, run.responseBytesMax - run.charge)
-      if (!read.ok) return read
-      run.charge += read.value.charge
-      return ok(read.value.reply)
-    }
+      return runDelete(run, op, position)
+    case 'range':
+      return runRange(run, op)
     default:
       return unreachable(op)
   }
 }
 
+function* runRange(run: Run, op: RangeOp): Step<Result<OpReply>> {
+  const read = yield* readRangeOp(run.source, op, run.responseBytesMax - run.charge)
+  if (!read.ok) return read
+  run.charge += read.value.charge
+  return ok(read.value.reply)
+}
+
 function* runPut(run: Run, op: PutOp, position: number): Step<Result<OpReply>> {
   const { source, own, entry } = run
-  const old = yield* lookup(source.view, op.key, source.revision)
+  const known = lookupNow(source.view, op.key, source.revision)
+  const old = known === undefined ? yield* lookup(source.view, op.key, source.revision) : known
   if (op.prevKv && old !== null) {
     run.charge += chargeOf(old)
     if (run.charge > run.responseBytesMax) return refuse('responseTooLarge')
