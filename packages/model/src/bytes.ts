@@ -51,7 +51,11 @@ export const toKeyString = (bytes: Uint8Array): string => asBuffer(bytes).toStri
 export const fromKeyString = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 
 /** Bytes of our own, for data that must outlive the network buffer they arrived in. */
-export const copyBytes = (bytes: Uint8Array): Uint8Array => Buffer.from(bytes)
+export function copyBytes(bytes: Uint8Array): Uint8Array {
+  const copy = Buffer.allocUnsafe(bytes.length)
+  copy.set(bytes)
+  return copy
+}
 
 /** A copy that keeps nothing else alive. `copyBytes` is quicker, but shares a block of 8 KiB with other small buffers. */
 export function unpooledCopy(bytes: Uint8Array): Uint8Array {

@@ -1,5 +1,8 @@
 import { assert } from './assert.js'
 import { copyPart, getU64, putU64 } from './bytes.js'
+import { checksumOf } from './checksum.js'
+import type { Checksum } from './store.js'
+import type { Sum } from './summedBytes.js'
 
 const SCRATCH_BYTES = 2048
 const SPARES_MAX = 8
@@ -88,6 +91,13 @@ export class ByteWriter {
 
   get length(): number {
     return this.#length
+  }
+
+  /** Returns the length and checksum of the bytes written so far, and drops them. */
+  takeSum(checksum: Checksum): Sum {
+    const length = this.#length
+    this.#length = 0
+    return { length, crc: checksumOf(checksum, this.#buffer, 0, length, 0) }
   }
 
   /** The bytes written so far, in a buffer of their own size. */
@@ -186,11 +196,14 @@ export class ByteReader {
 }
 
 /** A count, then so many items. Each takes a byte at least, so that a lie about the count costs nothing. */
-export function readMany<Item>(input: ByteReader, read: () => Item): Item[] {
+export function readMany<Item>(input: ByteReader, read: (input: ByteReader) => Item): Item[] {
   const count = input.varint()
   if (count > input.remaining)
     throw new MalformedError(`${count} items cannot be in ${input.remaining} bytes`)
+  // Most lists are this short, and the first push would reserve room for seventeen items.
+  if (count === 1) return [read(input)]
+  if (count === 2) return [read(input), read(input)]
   const items: Item[] = []
-  for (let i = 0; i < count; i++) items.push(read())
+  for (let i = 0; i < count; i++) items.push(read(input))
   return items
 }

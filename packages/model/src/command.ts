@@ -290,7 +290,8 @@ export function decodeShardCommand(bytes: Uint8Array): ShardCommand {
 }
 
 /** The header alone, without looking at what follows. */
-export const commandHeader = (bytes: Uint8Array): CommandHeader => readStart(new ByteReader(bytes)).header
+export const commandHeader = (bytes: Uint8Array): CommandHeader =>
+  bytes[0] === COMMAND_FORMAT && bytes[2] === 0 ? NO_HEADER : readStart(new ByteReader(bytes)).header
 
 /** Which long command these bytes publish; null: they are some other command. Looks at no more than it must. */
 export function publishedBy(bytes: Uint8Array): Index | null {
@@ -391,9 +392,7 @@ function readStart(input: ByteReader): { kind: number; header: CommandHeader } {
   const plain = { authRevision, session }
   if ((flags & (FLAG_WRITABLE | FLAG_STAMP)) === 0) return { kind, header: plain }
   const header =
-    (flags & FLAG_WRITABLE) === 0
-      ? plain
-      : { authRevision, session, writable: readMany(input, () => readRange(input)) }
+    (flags & FLAG_WRITABLE) === 0 ? plain : { authRevision, session, writable: readMany(input, readRange) }
   return { kind, header: flags & FLAG_STAMP ? withStamp(header, input.varint()) : header }
 }
 
@@ -521,14 +520,19 @@ export function readOp(input: ByteReader, depth: number): Op {
         maxCreate: input.signed(),
       }
     case OPS.txn:
-      return {
-        kind: 'txn',
-        compares: readMany(input, () => readCompare(input)),
-        success: readMany(input, () => readOp(input, depth + 1)),
-        failure: readMany(input, () => readOp(input, depth + 1)),
-      }
+      return readTxn(input, depth)
     default:
       throw new MalformedError(`operation kind ${kind} is not known`)
+  }
+}
+
+function readTxn(input: ByteReader, depth: number): Op {
+  const readNested = (): Op => readOp(input, depth + 1)
+  return {
+    kind: 'txn',
+    compares: readMany(input, readCompare),
+    success: readMany(input, readNested),
+    failure: readMany(input, readNested),
   }
 }
 

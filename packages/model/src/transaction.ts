@@ -92,7 +92,9 @@ export function writeGroups(out: ByteWriter, groups: readonly GroupId[]): ByteWr
   return out
 }
 
-export const readGroups = (input: ByteReader): GroupId[] => readMany(input, () => groupId(input.varint()))
+const readGroup = (input: ByteReader): GroupId => groupId(input.varint())
+
+export const readGroups = (input: ByteReader): GroupId[] => readMany(input, readGroup)
 
 export function writePrepare(out: ByteWriter, prepare: TransactionPrepare): ByteWriter {
   const { id, age, primary, participants, locks, work } = prepare
@@ -105,10 +107,10 @@ export function writePrepare(out: ByteWriter, prepare: TransactionPrepare): Byte
 
 export const readPrepare = (input: ByteReader): TransactionPrepare => ({
   id: readId(input),
-  age: { since: input.varint(), ...readId(input) },
+  age: { since: input.varint(), coordinator: incarnation(input.u64()), sequence: input.varint() },
   primary: groupId(input.varint()),
   participants: readGroups(input),
-  locks: readMany(input, () => readRange(input)),
+  locks: readMany(input, readRange),
   work: input.bytes(),
 })
 
@@ -150,8 +152,8 @@ export function readVote(input: ByteReader): TransactionVote {
   const after = input.varint()
   const index = input.varint()
   const compactRevision = input.varint()
-  const compares = readMany(input, () => readVerdict(input))
-  const puts = readMany(input, () => readFacts(input))
+  const compares = readMany(input, readVerdict)
+  const puts = readMany(input, readFacts)
   return { kind: 'prepared', after, index, judgement: { compares, puts, compactRevision } }
 }
 

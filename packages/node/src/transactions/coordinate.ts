@@ -74,7 +74,7 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
   const { transactions: duty } = state
   const { call, task } = work
   if (call.done || !mayGoOn(turn, call, task)) return
-  if (duty.running.size >= LIMITS.transactionsMax) {
+  if (duty.running.length >= LIMITS.transactionsMax) {
     failCall(turn, call, 'tooManyRequests')
     return
   }
@@ -91,13 +91,12 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
     return
   }
   const id = { coordinator: duty.coordinator, sequence: duty.nextSequence++ }
-  work.age ??= { since: state.seen.revision, ...id }
+  work.age ??= { since: state.seen.revision, coordinator: id.coordinator, sequence: id.sequence }
   work.tries++
   const { age } = work
   const participants = shares.map(({ group }) => group)
   const [primary] = participants
-  const oldest = duty.running.keys().next()
-  const endedBelow = oldest.done === true ? id.sequence : oldest.value
+  const endedBelow = (duty.running[0]?.coordinator.id ?? id).sequence
   const header = { ...NO_HEADER, ...authorityOf(call) }
   const parts = shares.map(({ group, locks, work: share }): [GroupId, RunningPart] => {
     const bytes = encodeWork(share)
@@ -116,7 +115,7 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
     known: null,
     answered: false,
   }
-  duty.running.set(id.sequence, running)
+  duty.running.push(running)
   carryOut(turn, running, orders)
 }
 
@@ -151,8 +150,7 @@ function advance(
 ): void {
   running.coordinator = step.coordinator
   carryOut(turn, running, step.orders)
-  if (running.coordinator.phase.kind === 'over')
-    turn.state.transactions.running.delete(running.coordinator.id.sequence)
+  if (running.coordinator.phase.kind === 'over') dropped(turn, running)
 }
 
 function carryOut(turn: Turn, running: Running, orders: readonly CoordinatorOrder[]): void {
@@ -167,13 +165,22 @@ function carryOut(turn: Turn, running: Running, orders: readonly CoordinatorOrde
         break
       case 'decide':
         if (order.outcome.kind === 'commit') running.work.call.mayHaveEffect = true
-        decide(turn, running, encodeShardCommand({ id, ...order, ...answerToKeep(running, order.outcome) }))
+        decide(
+          turn,
+          running,
+          encodeShardCommand({
+            kind: 'decide',
+            id,
+            outcome: order.outcome,
+            ...answerToKeep(running, order.outcome),
+          }),
+        )
         break
       case 'answer':
         answer(turn, running, order.outcome.kind === 'commit')
         break
       case 'end':
-        end(turn, running, order.group, encodeShardCommand({ id, ...order }))
+        end(turn, running, order.group, encodeShardCommand({ kind: 'end', id, outcome: order.outcome }))
         break
       case 'forget':
         askShard(turn, order.group, encodeShardCommand({ kind: 'forget', id }), () => undefined)
@@ -305,7 +312,9 @@ function end(turn: Turn, running: Running, group: GroupId, command: Uint8Array):
 }
 
 function dropped(turn: Turn, running: Running): void {
-  turn.state.transactions.running.delete(running.coordinator.id.sequence)
+  const { running: all } = turn.state.transactions
+  const at = all.indexOf(running)
+  if (at >= 0) all.splice(at, 1)
 }
 
 /** The record is there: committed, refused for good, or to be tried again. */
@@ -342,10 +351,9 @@ export function answerAsKept(turn: Turn, call: Call, { revision, result }: KeptR
 
 /** Not before all shards have ended this try: a slow one would get more of them than it can carry out. */
 function tryAgain(turn: Turn, running: Running): void {
-  const { work, coordinator } = running
+  const { work } = running
   after(turn, Math.min(RETRY_MS_MAX, 2 ** work.tries), later => {
-    if (!work.call.done && later.state.transactions.running.has(coordinator.id.sequence))
-      tryAgain(later, running)
+    if (!work.call.done && later.state.transactions.running.includes(running)) tryAgain(later, running)
     else tryOnce(later, work)
   })
 }
@@ -378,13 +386,13 @@ export function after(turn: Turn, ms: Millis, run: (turn: Turn) => void): void {
 /** What waited long enough goes on, and what nobody waits for any more is given up while it can be. */
 export function driveTransactions(turn: Turn): void {
   const { transactions: duty } = turn.state
-  if (duty.waiting.length === 0 && duty.running.size === 0) return
+  if (duty.waiting.length === 0 && duty.running.length === 0) return
   if (duty.waiting.some(({ due }) => due <= turn.now)) {
     const due = duty.waiting.filter(item => item.due <= turn.now)
     duty.waiting = duty.waiting.filter(item => item.due > turn.now)
     for (const { run } of due) run(turn)
   }
-  for (const running of duty.running.values())
+  for (const running of duty.running)
     if (!running.answered && running.work.call.done) refused(turn, running, refuse('canceled').error)
 }
 

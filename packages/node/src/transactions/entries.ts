@@ -1,8 +1,7 @@
 import {
   assert,
-  ByteReader,
-  ByteWriter,
   commandHeader,
+  copyBytes,
   decodeWork,
   encodeWork,
   isOperation,
@@ -11,7 +10,6 @@ import {
   passesFence,
   rangeCovers,
   rangesOverlap,
-  readPrepare,
   refuse,
   type Entry,
   type ErrorCode,
@@ -29,7 +27,6 @@ import {
   type TransactionOutcome,
   type TransactionPrepare,
   type TransactionWork,
-  writePrepare,
 } from '@kvorum/model'
 import {
   claim,
@@ -245,8 +242,26 @@ function asHeldHere(
 }
 
 /** The entry's bytes are the log's; what is remembered of them is not. */
-const ownPrepare = (prepare: TransactionPrepare): TransactionPrepare =>
-  readPrepare(new ByteReader(writePrepare(new ByteWriter(), prepare).finish()))
+const ownPrepare = ({
+  id,
+  age,
+  primary,
+  participants,
+  locks,
+  work,
+}: TransactionPrepare): TransactionPrepare => ({
+  id,
+  age,
+  primary,
+  participants,
+  locks: locks.map(ownRange),
+  work: copyBytes(work),
+})
+
+const ownRange = ({ start, end }: KeyRange): KeyRange => ({
+  start: copyBytes(start),
+  end: end && copyBytes(end),
+})
 
 /** `bytesMost`: all their work is no longer than that. */
 function isFull({ prepared }: Transactions, bytesMost: number): boolean {

@@ -25,7 +25,7 @@ export function mayGoOn(turn: Turn, call: Call, task: Task): boolean {
  */
 export function partsOfRevocations({ state, now }: Turn, ageMax: Millis): number {
   let count = 0
-  for (const { work, since, parts } of state.transactions.running.values())
+  for (const { work, since, parts } of state.transactions.running)
     if (work.task.kind === 'revoke' && now - since < ageMax) count += parts.size
   return count
 }

@@ -24,8 +24,8 @@ import type { Turn } from '../state/state.js'
 export interface TransactionDuty {
   readonly coordinator: Incarnation
   nextSequence: number
-  /** Tries that are not over, by sequence, in ascending order. */
-  readonly running: Map<number, Running>
+  /** Tries that are not over, oldest first. Not a Map, which would keep finished ones alive (see IdMap). */
+  readonly running: Running[]
   /** Writes that wait until their shard has the session, by both. */
   readonly borrowing: Map<string, Call[]>
   /** Writes to which their session's home has no answer, with the shape that their shard had then; see homeAnswers.ts. */
@@ -90,7 +90,7 @@ export interface RunningPart {
 export const createTransactionDuty = (coordinator: Incarnation, first: number): TransactionDuty => ({
   coordinator,
   nextSequence: first,
-  running: new Map(),
+  running: [],
   borrowing: new Map(),
   newToHome: new WeakMap(),
   waiting: [],

@@ -1,5 +1,6 @@
 import { LIMITS, type GroupId, type Revision } from '@kvorum/model'
 import type { Ended } from './transactions.js'
+import { withLast } from './withLast.js'
 
 /**
  * The revisions that one node has applied completely, in whichever of its replicas. The oracle hands out no revision twice, so
@@ -44,12 +45,12 @@ export function accountEnd(accounted: Accounted, group: GroupId, ended: Omit<End
   const before: PartlyApplied =
     at < 0 ? { revision, waiting: released.participants, applied: [] } : partial[at]!
   const newHeirs = heirs.filter(heir => !before.applied.includes(heir))
-  const waiting = [...before.waiting, ...newHeirs].filter(shard => shard !== group)
-  const applied = [...before.applied, group]
+  const waiting = before.waiting.concat(newHeirs).filter(shard => shard !== group)
+  const applied = withLast(before.applied, group)
   const others = at < 0 ? partial : partial.toSpliced(at, 1)
   return waiting.length === 0
     ? { runs: withRevision(runs, revision), partial: others }
-    : { runs, partial: bounded([...others, { revision, waiting, applied }]) }
+    : { runs, partial: bounded(withLast(others, { revision, waiting, applied })) }
 }
 
 /**

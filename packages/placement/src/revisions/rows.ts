@@ -17,12 +17,11 @@ import {
   writeOutcome,
   writePrepare,
   type Checksum,
-  type Sum,
   type SummedBytes,
 } from '@kvorum/model'
 import { DENSE, type RevisionMode } from './denseSwitch.js'
 import { toPrepared, type Prepared } from './prepared.js'
-import { changeList, EMPTY_LIST, type SummedList, type WriteItem } from './summedList.js'
+import { changeList, EMPTY_LIST, sumOf, type SummedList, type WriteItem } from './summedList.js'
 import {
   NO_TRANSACTIONS,
   type DecisionRecord,
@@ -64,7 +63,7 @@ export function encodeRevisions(revisions: ShardRevisions): Uint8Array {
 }
 
 /**
- * The same bytes, not joined yet. Every entry of a transaction changes the row and needs its checksum, and most of the row is as it
+ * The same bytes, encoded only on demand. Every entry of a transaction changes the row and needs its checksum, and most of the row is as it
  * was `before`.
  */
 export function summedRevisions(
@@ -75,7 +74,7 @@ export function summedRevisions(
   if (isPlain(revisions)) return summed(checksum, EMPTY)
   const { prepared, records, ended } = revisions.transactions
   const old = before instanceof SummedRow ? before.lists : NO_LISTS
-  return new SummedRow(checksum, writeHead(new ByteWriter(), revisions).finish(), [
+  return new SummedRow(checksum, revisions, [
     changeList(old[0], prepared, writePrepared, checksum),
     changeList(old[1], records, writeRecord, checksum),
     changeList(old[2], ended, writeEnded, checksum),
@@ -90,10 +89,10 @@ class SummedRow implements SummedBytes {
   readonly length: number
   readonly crc: number
   readonly lists: Lists
-  readonly #head: Uint8Array
+  readonly #revisions: ShardRevisions
 
-  constructor(checksum: Checksum, head: Uint8Array, lists: Lists) {
-    let sum: Sum = { length: head.length, crc: checksumOf(checksum, head, 0, head.length, 0) }
+  constructor(checksum: Checksum, revisions: ShardRevisions, lists: Lists) {
+    let sum = sumOf(revisions, writeHead, checksum)
     for (const list of lists) {
       const count = countOf(list.items)
       const crc = checksumOf(checksum, count, 0, count.length, sum.crc)
@@ -102,12 +101,11 @@ class SummedRow implements SummedBytes {
     this.length = sum.length
     this.crc = sum.crc
     this.lists = lists
-    this.#head = head
+    this.#revisions = revisions
   }
 
   bytes(): Uint8Array {
-    const lists = this.lists.flatMap(({ parts }) => [countOf(parts), ...parts.map(part => part.bytes())])
-    return Buffer.concat([this.#head, ...lists])
+    return encodeRevisions(this.#revisions)
   }
 }
 

@@ -1,6 +1,7 @@
 import { assert, LIMITS, type Revision, type Term, type TransactionId } from '@kvorum/model'
 import { withWrites, type LeaderRevisions, type Pending, type QueuedWrite } from './leader.js'
 import { isPrepared, locksOn, type Transactions } from './transactions.js'
+import { withLast } from './withLast.js'
 
 /** Goes to the oracle. The answer is for this term of this group only. */
 export interface RevisionAsk {
@@ -17,7 +18,7 @@ export interface RevisionBlock {
 }
 
 export const queueWrite = (leader: LeaderRevisions, write: QueuedWrite): LeaderRevisions =>
-  withWrites(leader, leader.floor, [...leader.queued, write], leader.pending)
+  withWrites(leader, leader.floor, withLast(leader.queued, write), leader.pending)
 
 /**
  * Asks revisions for the writes that have arrived: for them alone, never for writes to come. A number given to a
@@ -124,10 +125,8 @@ export const writeMoved = (leader: LeaderRevisions, revision: Revision): LeaderR
  * The end of a transaction is proposed, at revision C. In a shard that only compared, too: a block below C that comes
  * now would be proposed behind C, and a write that saw the lock gone would lie before the transaction in the order.
  */
-export const commitProposed = (leader: LeaderRevisions, revision: Revision): LeaderRevisions => ({
-  ...leader,
-  floor: Math.max(leader.floor, revision),
-})
+export const commitProposed = (leader: LeaderRevisions, revision: Revision): LeaderRevisions =>
+  withWrites(leader, Math.max(leader.floor, revision), leader.queued, leader.pending)
 
 /** What a prepare is proposed with: the transaction's revision, asked for after this, is above it. */
 export const prepareAfter = (leader: LeaderRevisions): Revision => leader.floor

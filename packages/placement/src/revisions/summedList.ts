@@ -1,22 +1,13 @@
-import {
-  ByteWriter,
-  joinSums,
-  NO_SUM,
-  replaceBeginning,
-  summed,
-  type Checksum,
-  type Sum,
-  type SummedBytes,
-} from '@kvorum/model'
+import { ByteWriter, joinSums, NO_SUM, replaceBeginning, type Checksum, type Sum } from '@kvorum/model'
 
 /**
- * The encoded items of a list, and the checksum of them all. After a change only new items are encoded, and the checksum follows
+ * The checksum of a list's encoded items. After a change only new items are encoded, and the checksum follows
  * from the old one. Items are immutable, and compared by identity.
  */
 export interface SummedList<Item> {
   readonly items: readonly Item[]
   /** One for each item. */
-  readonly parts: readonly SummedBytes[]
+  readonly parts: readonly Sum[]
   readonly sum: Sum
 }
 
@@ -36,7 +27,7 @@ export function changeList<Item>(
   const oldEnd = before.items.length - tail
   const added = items.slice(head, items.length - tail).map(item => {
     const known = before.items.indexOf(item, head)
-    return known < 0 ? summed(checksum, encode(item, write)) : before.parts[known]!
+    return known < 0 ? sumOf(item, write, checksum) : before.parts[known]!
   })
   const front = head === before.items.length ? before.sum : joinParts(NO_SUM, before.parts, 0, head)
   const old = joinParts(front, before.parts, head, oldEnd)
@@ -57,10 +48,12 @@ function sharedEnds<Item>(a: readonly Item[], b: readonly Item[]): { head: numbe
   return { head, tail }
 }
 
-function encode<Item>(item: Item, write: WriteItem<Item>): Uint8Array {
-  const out = new ByteWriter()
-  write(out, item)
-  return out.finish()
+/** Grows to the largest item, which is about the size of a request. */
+const SCRATCH = new ByteWriter()
+
+export function sumOf<Item>(item: Item, write: WriteItem<Item>, checksum: Checksum): Sum {
+  write(SCRATCH, item)
+  return SCRATCH.takeSum(checksum)
 }
 
 function joinParts(front: Sum, parts: readonly Sum[], from: number, to: number): Sum {

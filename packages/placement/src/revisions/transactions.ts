@@ -15,6 +15,7 @@ import {
   type TransactionPrepare,
 } from '@kvorum/model'
 import { keyBitsOf, toPrepared, type Prepared } from './prepared.js'
+import { withLast } from './withLast.js'
 
 /**
  * What a shard's replicas remember of transactions over several shards. All of it changes at apply only.
@@ -163,7 +164,10 @@ export function applyPrepare(
     const dies = holders.some(holder => compareAges(holder.age, age) < 0)
     return { state, vote: dies ? { kind: 'die' } : { kind: 'wait', behind: holders.map(other => other.id) } }
   }
-  return { state: changed(state, { prepared: [...state.prepared, own] }), vote: { kind: 'prepared', after } }
+  return {
+    state: changed(state, { prepared: withLast(state.prepared, own) }),
+    vote: { kind: 'prepared', after },
+  }
 }
 
 /** Negative when `a` is older. Total: no two transactions have one id. */
@@ -197,7 +201,7 @@ export function applyDecision(state: Transactions, id: TransactionId, wanted: Tr
   )
   const { state: ended, released, heirs } = endHere(state, id, wanted)
   const participants = released?.participants ?? []
-  const records = [...state.records, { id, outcome: wanted, participants, heirs }]
+  const records = withLast(state.records, { id, outcome: wanted, participants, heirs })
   return { state: changed(ended, { records }), released, outcome: wanted, heirs }
 }
 
@@ -222,7 +226,7 @@ function endHere(state: Transactions, id: TransactionId, outcome: TransactionOut
   const at = earlier.findLastIndex(({ sequence }) => sequence <= id.sequence) + 1
   const ended = earlier.toSpliced(at, 0, { sequence: id.sequence, heirs })
   const mine = { coordinator: id.coordinator, below: known?.below ?? 0, ended }
-  return { state: changed(state, { prepared, ended: [...others, mine] }), released, outcome, heirs }
+  return { state: changed(state, { prepared, ended: withLast(others, mine) }), released, outcome, heirs }
 }
 
 /** The list itself where it has no such item. */
@@ -254,5 +258,5 @@ export function acknowledgeEnds(state: Transactions, coordinator: Incarnation, b
   const known = state.ended.find(other => other.coordinator === coordinator)
   const ended = (known?.ended ?? []).filter(({ sequence, heirs }) => sequence >= below || heirs.length > 0)
   const mine = { coordinator, below: Math.max(below, known?.below ?? 0), ended }
-  return changed(state, { ended: [...without(state.ended, known), mine] })
+  return changed(state, { ended: withLast(without(state.ended, known), mine) })
 }
