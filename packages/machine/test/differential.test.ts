@@ -103,6 +103,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
     const reference = createReference()
     const shard = createShard()
     const calm = createShard()
+    if (seed % 2 === 0) shard.store.cache = createRandom(seed)
     for (let i = 0; i < COMMANDS; i++) {
       const before = latest(reference)
       const command = randomCommand(random, before)
@@ -136,6 +137,7 @@ for (let seed = 1; seed <= SEEDS / 2; seed++) {
     const reference = createReference()
     const shard = createShard()
     const calm = createShard()
+    if (seed % 2 === 0) shard.store.cache = createRandom(seed)
     for (let i = 0; i < COMMANDS; i++) {
       const before = latest(reference)
       const command = randomCommand(random, before)

@@ -1,9 +1,12 @@
 import { copyBytes, fromKeyString, type StoreAnswer, type StoreNeed, type StorePage } from '@kvorum/model'
 import { type StoreScan, type StoreWrite, toKeyString } from '@kvorum/model'
+import type { Random } from './random.js'
 
 /** The state store as a sorted map, slow and obvious. `copy` is a pinned view. */
 export class MemoryStore {
   readonly rows = new Map<string, Uint8Array>()
+  /** Chooses where pages from a cache end. Null: there is no cache. */
+  cache: Random | null = null
   #keys: string[] | null = null
 
   write(writes: Iterable<StoreWrite>): void {
@@ -17,14 +20,21 @@ export class MemoryStore {
   copy(): MemoryStore {
     const copy = new MemoryStore()
     for (const [key, value] of this.rows) copy.rows.set(key, value)
+    copy.cache = this.cache
     return copy
   }
 
   answer(need: StoreNeed): StoreAnswer {
     return {
       values: need.gets.map(key => this.rows.get(toKeyString(key)) ?? null),
-      pages: need.scans.map(scan => this.page(scan)),
+      pages: need.scans.map(scan => this.#maybeCached(scan)),
     }
+  }
+
+  #maybeCached(scan: StoreScan): StorePage {
+    const page = this.page(scan)
+    if (scan.cached !== true || page.rows.length === 0 || this.cache?.chance(0.7) !== true) return page
+    return { rows: page.rows.slice(0, 1 + this.cache.below(page.rows.length)), more: true }
   }
 
   page(scan: StoreScan): StorePage {

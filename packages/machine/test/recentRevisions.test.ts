@@ -97,6 +97,7 @@ for (const seed of [1, 2, 3])
     const random = createRandom(seed)
     const anyKey = (): string => `${random.below(300 * seed)}${random.pick(['', '\0', '\0\0'])}`
     const shard = createShard()
+    if (seed % 2 === 0) shard.store.cache = createRandom(seed)
     const values = new Map<string, string>()
     const states: { revision: number; pairs: [string, string][] }[] = []
     const change = (value: string): void => {

@@ -140,6 +140,8 @@ export const LIMITS = {
   overlayBytesMax: 16 * MiB,
   /** Current versions that are kept in memory, so that the next write or read of them needs no fetch. */
   rowCacheBytes: 48 * MiB,
+  /** Recently scanned ranges that the state store keeps in memory. Without a bound, one export would load all keys. */
+  scanCacheBytes: 32 * MiB,
   /** A background batch of the state store is written when this much has gathered, or after `flushAfterMs`. */
   flushBytes: 4 * MiB,
   /** The same for many small rows: a scan has to bring those in order that are not in the store yet, within its turn. */

@@ -23,6 +23,8 @@ export interface StoreScan {
   readonly values: boolean
   readonly rowsMax: number
   readonly bytesMax: number
+  /** The store may answer from its cache. The page can then end before its limits, and have `more` although no row follows. */
+  readonly cached?: boolean
 }
 
 /** `more`: the page ended at a limit, not at the end of the range. A page with `more` holds at least one row. */

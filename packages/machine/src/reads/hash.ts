@@ -13,7 +13,7 @@ import { decodeCurrent, decodePast } from '../rows/record.js'
 import { unescapeKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import type { Reader } from './reader.js'
-import { holdPastBack, openCursor, pagesOfBoth } from './visible.js'
+import { holdPastBack, openUncached, pagesOfBoth } from './visible.js'
 
 export interface KvHash {
   /** CRC-32 over all versions, by key and newest first. */
@@ -33,7 +33,7 @@ export function* hashKv(reader: Reader, revision: Revision, before = 0): Step<Re
   const at = revision > 0 ? revision : reader.revision
   if (at > reader.revision) return refuse('futureRevision')
   if (at < compactRevision) return refuse('compacted', { compactRevision })
-  const cursor = openCursor(reader.range, at)
+  const cursor = openUncached(reader.range, at)
   let hash = before
   while (!cursor.done) {
     const { current, past } = yield* pagesOfBoth(reader.view, cursor)

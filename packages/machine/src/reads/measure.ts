@@ -4,7 +4,7 @@ import type { Step } from '../rows/step.js'
 import { versionCharge } from '../state/quota.js'
 import { keyOf } from './hash.js'
 import type { Reader } from './reader.js'
-import { openCursor, pagesOfBoth } from './visible.js'
+import { openUncached, pagesOfBoth } from './visible.js'
 
 /** What a shard's versions take, as the quota counts them, and how that lies along its keys. */
 export interface Measured {
@@ -22,7 +22,7 @@ const FIRST_STRIDE_BYTES = 1_024
 
 /** Reads all of the shard, page by page. What is compacted counts no more, removed or not. */
 export function* measureShard({ range, checksum, compactRevision, view, revision }: Reader): Step<Measured> {
-  const cursor = openCursor(range, revision)
+  const cursor = openUncached(range, revision)
   let bytes = 0
   let stride = FIRST_STRIDE_BYTES
   let points: { key: Uint8Array; before: number }[] = []

@@ -13,7 +13,7 @@ import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
 import { type Best, createBest, inOrder, offer, orderOf } from './best.js'
 import type { OwnWrites } from './ownWrites.js'
-import { canWalkBack, takeLongSteps } from './visible.js'
+import { canWalkBack, takeLongSteps, takeShortStep } from './visible.js'
 import { countKeys, nextKeys, openWalk, type Walk } from './walk.js'
 
 /** Where a range is read: a shard's state, and a transaction's own writes where there is one around it. */
@@ -114,6 +114,7 @@ export function* readPageOp(
   const walk = openWalk(op.range, op.revision > 0 ? op.revision : source.revision, null)
   // The first page of a range most often has all of it; whoever asks for the next ones wants many.
   if (!countsAll) takeLongSteps(walk.cursor, bytes)
+  if (op.limit > 0) takeShortStep(walk.cursor, op.limit + 1)
   const kvs: KeyValue[] = []
   const answer = (more: boolean, count = kvs.length): Result<RangeReply> =>
     ok({ kind: 'range', kvs, more, count })

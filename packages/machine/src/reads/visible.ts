@@ -131,6 +131,13 @@ export function openCursor(range: KeyRange, revision: Revision, reverse = false)
   }
 }
 
+/** For checks of a whole shard, which must see what is on disk, and should not push out of the cache what clients read. */
+export function openUncached(range: KeyRange, revision: Revision): KeyCursor {
+  const cursor = openCursor(range, revision)
+  cursor.current &&= { ...cursor.current, cached: false }
+  return cursor
+}
+
 /** For a walk that is known to be long: larger steps, of `bytes` each. */
 export function takeLongSteps(cursor: KeyCursor, bytes: number): void {
   const step = { rowsMax: LONG_STEP_ROWS, bytesMax: Math.min(bytes, LIMITS.answerPageBytes) }
@@ -139,16 +146,28 @@ export function takeLongSteps(cursor: KeyCursor, bytes: number): void {
 }
 const LONG_STEP_ROWS = 4 * LIMITS.pageRowsMax
 
+/** For a walk that probably ends after so many keys. Only its first page is short. */
+export function takeShortStep(cursor: KeyCursor, keys: number): void {
+  if (cursor.current !== null && keys < cursor.current.rowsMax)
+    cursor.current = { ...cursor.current, rowsMax: Math.max(keys, SHORT_STEP_ROWS_MIN) }
+}
+const SHORT_STEP_ROWS_MIN = 16
+
 export const canWalkBack = (view: View, revision: Revision): boolean => !mustAskPast(view, revision)
 
 /** The first page that a walk over the range asks for when there is no history to ask. */
-export const firstScan = (table: number, range: KeyRange, reverse: boolean): StoreScan => ({
-  reverse,
-  values: true,
-  rowsMax: LIMITS.pageRowsMax,
-  bytesMax: LIMITS.pageBytesMax,
-  ...rowsOfKeys(table, range),
-})
+export function firstScan(table: number, range: KeyRange, reverse: boolean): StoreScan {
+  const { gte, lt } = rowsOfKeys(table, range)
+  return {
+    gte,
+    lt,
+    reverse,
+    values: true,
+    rowsMax: LIMITS.pageRowsMax,
+    bytesMax: LIMITS.pageBytesMax,
+    cached: table === TABLES.current,
+  }
+}
 
 function* onlyKey(view: View, cursor: KeyCursor): Step<KeyValue[]> {
   cursor.done = true
@@ -211,8 +230,11 @@ function* nextCorrected(view: View, cursor: KeyCursor, later: LaterChanges): Ste
   return replaced.length === 0 ? found : [...found, ...replaced].sort((a, b) => compareBytes(a.key, b.key))
 }
 
-const continueAt = (scan: StoreScan, next: Uint8Array | null): StoreScan | null =>
-  next === null ? null : scan.reverse ? { ...scan, lt: next } : { ...scan, gte: next }
+function continueAt(scan: StoreScan, next: Uint8Array | null): StoreScan | null {
+  if (next === null) return null
+  const rowsMax = Math.max(scan.rowsMax, LIMITS.pageRowsMax)
+  return scan.reverse ? { ...scan, rowsMax, lt: next } : { ...scan, rowsMax, gte: next }
+}
 
 /**
  * After a page of the current table alone. The past cursor goes with it, behind all versions of the last key:

@@ -1,4 +1,5 @@
 import { ClassicLevel } from 'classic-level'
+import { LIMITS } from '@kvorum/model'
 import type { KeyRange, Millis, StoreAnswer, StoreNeed, StoreWrite } from '@kvorum/model'
 import { EngineError, GETS_NOW_MAX } from '../engine.js'
 import type { FoundStore, StateEngine, ViewId } from '../engine.js'
@@ -13,6 +14,7 @@ import { beginMerge, idleDeletes, type BegunMerge } from './manualMerge.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { Moments, type Moment } from './moments.js'
 import type { Database } from './page.js'
+import { ScanCache } from './scanCache.js'
 import { rewriteOf, splitKeys } from './splitKeys.js'
 import { Sweeper, type Stretch, type Sweep, type SweptStore } from './sweeper.js'
 import { TableGuard } from './tableGuard.js'
@@ -94,7 +96,8 @@ export class LevelEngine implements StateEngine {
     this.#guard = guard
     this.#logs = new LevelLogs(location)
     this.#db = db
-    this.#moments = new Moments(db, guard)
+    const scanned = new ScanCache(LIMITS.scanCacheBytes)
+    this.#moments = new Moments(db, guard, scanned)
     this.#reader = new TableReader(guard)
     this.#buffer = new WriteBuffer(writeBufferBytes)
     this.#clock = clock
@@ -104,6 +107,7 @@ export class LevelEngine implements StateEngine {
       write => {
         this.#buffer.add(write)
         this.#reader.add(write.key)
+        scanned.add(write)
         if (write.value === null) this.#deletes.add(write.key)
       },
     )
@@ -226,9 +230,10 @@ export class LevelEngine implements StateEngine {
       await this.#moments.endOldSnapshots()
     }
     const options = { sync: sync && this.#merging === null, evenAlone: sync }
-    const isWritten = await this.#batches.write({ key: MARK_KEY, value: this.#mark }, writes, options)
+    const isWritten = await this.#moments.during(() =>
+      this.#batches.write({ key: MARK_KEY, value: this.#mark }, writes, options),
+    )
     if (!isWritten) return
-    this.#moments.batchEnded()
     const logs = await (sync ? this.#logs.sync() : this.#logs.look())
     this.#buffer.written(logs.at(-1)!)
     this.#reader.written(logs.at(-1)!)

@@ -1,6 +1,7 @@
 import type { StoreAnswer, StoreNeed } from '@kvorum/model'
 import { readPage, readPages, type Database, type Snapshot } from './page.js'
 import { PinnedReader } from './pinnedReader.js'
+import type { ScanCache } from './scanCache.js'
 import type { HeldTables, TableGuard } from './tableGuard.js'
 import { completed, unanswered, type TableReader } from './tableReader.js'
 
@@ -14,25 +15,39 @@ import { completed, unanswered, type TableReader } from './tableReader.js'
 export class Moments {
   readonly #db: Database
   readonly #guard: TableGuard
+  readonly #cache: ScanCache
   readonly #open = new Set<Moment>()
   #present: Moment | null = null
 
-  constructor(db: Database, guard: TableGuard) {
+  constructor(db: Database, guard: TableGuard, cache: ScanCache) {
     this.#db = db
     this.#guard = guard
+    this.#cache = cache
   }
 
-  /** Has every batch that has ended. The caller releases it. */
+  /** Has every batch that has ended, and no other. The caller releases it. */
   holdPresent(): Moment {
     if (this.#present?.isHeld === true) return this.#present.hold()
-    const moment: Moment = new Moment(this.#db, this.#guard, () => this.#open.delete(moment))
+    const moment: Moment = new Moment(this.#db, this.#guard, this.#cache, () => this.#open.delete(moment))
     this.#open.add(moment)
     this.#present = moment
     return moment.hold()
   }
 
-  batchEnded(): void {
-    this.#present = null
+  /** Writes a batch. A snapshot taken meanwhile might have it or not, so readers get one from before, which agrees with the cache. */
+  async during<Value>(write: () => Promise<Value>): Promise<Value> {
+    const before = this.holdPresent()
+    try {
+      const value = await write()
+      this.#cache.batchEnded()
+      return value
+    } catch (error) {
+      this.#cache.batchFailed()
+      throw error
+    } finally {
+      this.#present = null
+      before.release()
+    }
   }
 
   /** Between two batches. Afterwards LevelDB has no snapshot that lacks a write. */
@@ -47,22 +62,29 @@ export class Moments {
   }
 }
 
+const NOTHING: StoreAnswer = { values: [], pages: [] }
+
 export class Moment {
   readonly #db: Database
   readonly #guard: TableGuard
+  readonly #cache: ScanCache
   readonly #closed: () => void
   readonly #snapshot: Snapshot
+  /** The last one that the snapshot has. */
+  readonly #batch: number
   readonly #fetches = new Set<Promise<StoreAnswer>>()
   #pinned: { readonly reader: PinnedReader; readonly tables: HeldTables } | null = null
   #holders = 0
   #snapshotEnd: Promise<void> | null = null
   #end: Promise<void> | null = null
 
-  constructor(db: Database, guard: TableGuard, closed: () => void) {
+  constructor(db: Database, guard: TableGuard, cache: ScanCache, closed: () => void) {
     this.#db = db
     this.#guard = guard
+    this.#cache = cache
     this.#closed = closed
     this.#snapshot = db.snapshot()
+    this.#batch = cache.lastBatch
   }
 
   get isHeld(): boolean {
@@ -116,8 +138,18 @@ export class Moment {
   }
 
   async #answer({ gets, scans }: StoreNeed): Promise<StoreAnswer> {
-    const [db, snapshot, pinned] = [this.#db, this.#snapshot, this.#pinned]
     this.#guard.prepare()
+    const cached = scans.map(scan => this.#cache.read(scan, this.#batch))
+    const missed = scans.filter((_, at) => cached[at] === null)
+    const { values, pages } =
+      gets.length + missed.length === 0 ? NOTHING : await this.#read({ gets, scans: missed })
+    for (const [at, scan] of missed.entries()) this.#cache.keep(scan, pages[at]!, this.#batch)
+    let next = 0
+    return { values, pages: cached.map(page => page ?? pages[next++]!) }
+  }
+
+  async #read({ gets, scans }: StoreNeed): Promise<StoreAnswer> {
+    const [db, snapshot, pinned] = [this.#db, this.#snapshot, this.#pinned]
     const values =
       gets.length === 0 ? [] : await (pinned?.reader.get(gets) ?? db.getMany([...gets], { snapshot }))
     const { pages, ran } = await readPages(

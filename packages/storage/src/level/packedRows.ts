@@ -1,0 +1,86 @@
+import { copyPart, EMPTY, type StoreRow } from '@kvorum/model'
+
+/** What `subarray` calls, in a third of its time. */
+const BufferView = Reflect.get(Buffer, Symbol.species) as new (
+  memory: ArrayBufferLike,
+  start: number,
+  length: number,
+) => Buffer
+
+/** Sorted rows in one buffer, all keys before all values. As objects, they would take twice the memory and slow every collection. */
+export class PackedRows {
+  readonly count: number
+  readonly #bytes: Buffer
+  /** Where each key starts, then each value, then the end. */
+  readonly #starts: number[] = [0]
+
+  constructor(rows: readonly StoreRow[]) {
+    this.count = rows.length
+    this.#bytes = Buffer.allocUnsafeSlow(
+      rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0),
+    )
+    for (const { key } of rows) this.#append(key)
+    for (const { value } of rows) this.#append(value)
+  }
+
+  get memoryBytes(): number {
+    return this.#bytes.length + START_BYTES * this.#starts.length
+  }
+
+  /** How many keys are below this one, which is a key string. */
+  countBelow(key: string): number {
+    let low = 0
+    let high = this.count
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#isBelow(middle, key)) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  bytesOf(row: number, withValue: boolean): number {
+    return this.#lengthOf(row) + (withValue ? this.#lengthOf(this.count + row) : 0)
+  }
+
+  /** Copies of the rows from `first` up to `end`. */
+  copy(first: number, end: number, withValues: boolean): StoreRow[] {
+    const keyOf = this.#copyPieces(first, end)
+    const valueOf = withValues ? this.#copyPieces(this.count + first, this.count + end) : null
+    const rows: StoreRow[] = []
+    for (let row = first; row < end; row++)
+      rows.push({ key: keyOf(row), value: valueOf?.(this.count + row) ?? EMPTY })
+    return rows
+  }
+
+  /** Copies them at once, and returns a function that gives each one. */
+  #copyPieces(first: number, end: number): (piece: number) => Buffer {
+    const starts = this.#starts
+    const { buffer, byteOffset } = copyPart(this.#bytes, starts[first]!, starts[end]!)
+    const shift = byteOffset - starts[first]!
+    return piece => new BufferView(buffer, shift + starts[piece]!, this.#lengthOf(piece))
+  }
+
+  #append(piece: Uint8Array): void {
+    const start = this.#starts.at(-1)!
+    this.#bytes.set(piece, start)
+    this.#starts.push(start + piece.length)
+  }
+
+  #lengthOf(piece: number): number {
+    return this.#starts[piece + 1]! - this.#starts[piece]!
+  }
+
+  #isBelow(row: number, key: string): boolean {
+    const start = this.#starts[row]!
+    const length = this.#lengthOf(row)
+    for (let at = 0; at < length && at < key.length; at++) {
+      const order = this.#bytes[start + at]! - key.charCodeAt(at)
+      if (order !== 0) return order < 0
+    }
+    return length < key.length
+  }
+}
+
+/** A number in an array, with the array's spare room. */
+const START_BYTES = 12
