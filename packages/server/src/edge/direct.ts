@@ -1,14 +1,16 @@
 import { performance } from 'node:perf_hooks'
 import {
+  createStageTimes,
   isPoint,
   ok,
   refuse,
   replyOf,
-  type Answer,
   type Asker,
   type ClientRequest,
   type ClientResult,
   type KvError,
+  type Reply,
+  type ReplyHeader,
   type RequestId,
   type Result,
   type StageTimes,
@@ -16,15 +18,18 @@ import {
 import { toResponse, type RequestRpc } from '@kvorum/protocol'
 import { isAudited } from '../auth/audit.js'
 import { mayAddKeys } from '../quotas/growth.js'
-import { requestFor } from '../rpc/forward.js'
-import type { CallMeta } from '../rpc/handler.js'
+import { requestFor, type Answered } from '../rpc/forward.js'
+import type { Call, CallMeta, RequestOf } from '../rpc/handler.js'
 import { LargeRange } from '../rpc/largeRange.js'
+import { completeRange, firstPageOf, isIncomplete } from '../rpc/range.js'
 import type { AnyUnary } from '../rpc/registry.js'
 import { readSessionTag } from '../rpc/session.js'
 import { responseHeader, termFloor, type Edge } from './edge.js'
 import { refusedByLearner } from './learner.js'
 import { isReadOnly } from './readOnly.js'
 import { admit, beginUnary, endUnary, failure, handleUnary, type Rooms } from './unary.js'
+
+const RANGE = 'etcdserverpb.KV/Range'
 
 export type Encoded = Uint8Array | LargeRange
 
@@ -34,7 +39,7 @@ export type Encoded = Uint8Array | LargeRange
  *
  *   count -> admit -> decode -> check -> node.ask ... answered -> encode -> count
  *
- * Where users or an audit log are in the way, or the answer may take many pages, the rings of `handleUnary` do the middle.
+ * Where users or an audit log are in the way, the rings of `handleUnary` do the middle.
  */
 export abstract class UnaryCall implements Asker {
   askedAt = 0
@@ -46,6 +51,9 @@ export abstract class UnaryCall implements Asker {
   #bytes: Buffer | null = null
   /** At the node; 0: not there. */
   #asked: RequestId = 0
+  /** What the node was asked, if its answer may be only the first page. */
+  #range: ClientRequest | null = null
+  #isGivenUp = false
   #gone: AbortController | null = null
 
   constructor(edge: Edge, rpc: AnyUnary, meta: CallMeta) {
@@ -65,20 +73,20 @@ export abstract class UnaryCall implements Asker {
     if (refusal !== null) return this.end(refusal)
     if (!isDirect(edge, rpc)) return this.#throughRings()
     const request = this.#request(bytes)
-    if (request === null) return this.#throughRings()
     this.rooms.decoded = this.rooms.answered = performance.now()
     if (!request.ok) return this.end(request)
+    if (mayBeLarge(request.value)) this.#range = request.value
     this.#asked = edge.node.ask(request.value, edge.limits.requestTimeoutMs, this)
   }
 
   /** Nobody waits for the answer any more. */
   protected giveUp(): void {
     if (this.#asked !== 0) this.#edge.node.giveUp(this.#asked)
+    this.#isGivenUp = true
     this.#gone?.abort()
   }
 
-  /** Null: the answer may be more than one message can be made of at a time. */
-  #request(bytes: Buffer): Result<ClientRequest> | null {
+  #request(bytes: Buffer): Result<ClientRequest> {
     const [edge, rpc, meta] = [this.#edge, this.#rpc, this.#meta]
     try {
       const message = this.#decode(bytes)
@@ -87,9 +95,9 @@ export abstract class UnaryCall implements Asker {
       if (refusal !== null) return refusal
       const tag = readSessionTag(meta.session)
       if (!tag.ok) return tag
-      const request = requestFor(edge, rpc.name as RequestRpc, message.value as never, rpc.single!, tag.value)
       this.rooms!.readsOnly = isReadOnly(rpc.name, message.value)
-      return request.ok && mayBeLarge(request.value) ? null : request
+      const adjust = rpc.name === RANGE ? firstPageOf(message.value as RequestOf<typeof RANGE>) : rpc.single!
+      return requestFor(edge, rpc.name as RequestRpc, message.value as never, adjust, tag.value)
     } catch (error) {
       return failure(edge, rpc.name, error)
     }
@@ -106,26 +114,57 @@ export abstract class UnaryCall implements Asker {
     const rooms = this.rooms!
     rooms.answered = performance.now()
     rooms.stages = times
-    if (!result.ok) return isOvertaken(this.#rpc, result.error) ? this.#throughRings() : this.end(result)
-    this.end(ok(this.#encode(result.value)))
+    if (!result.ok) return this.#refused(result.error)
+    const { header } = result.value
+    const reply = replyOf(result.value)
+    if (this.#range !== null && isIncomplete(reply))
+      void this.#complete({ request: this.#range, header, reply })
+    else this.end(ok(this.#encode(header, reply)))
   }
 
-  #encode(answer: Answer): Uint8Array {
-    const [edge, reply] = [this.#edge, replyOf(answer)]
-    const { header } = answer
+  #refused(error: KvError): void {
+    if (isOvertaken(this.#rpc, error)) this.#throughRings()
+    else this.end({ ok: false, error })
+  }
+
+  async #complete(first: Answered): Promise<void> {
+    const result = await completeRange(this.#edge, first, this.#call()).catch((error: unknown) =>
+      failure(this.#edge, RANGE, error),
+    )
+    this.rooms!.answered = performance.now()
+    if (result.ok) this.end(ok(this.#encodeMessage(result.value)))
+    else this.#refused(result.error)
+  }
+
+  #encodeMessage(response: unknown): Encoded {
+    return response instanceof LargeRange ? response : this.#rpc.response.encode(response as never)
+  }
+
+  #call(): Call {
+    this.#gone ??= new AbortController()
+    if (this.#isGivenUp) this.#gone.abort()
+    return {
+      meta: this.#meta,
+      signal: this.#gone.signal,
+      stages: (this.rooms!.stages ??= createStageTimes()),
+    }
+  }
+
+  #encode(header: ReplyHeader, reply: Reply): Uint8Array {
+    const edge = this.#edge
+    const { revision, term, ageMs = 0 } = header
     if (reply.kind === 'op')
-      return edge.answers.response({ revision: header.revision, term: termFloor(edge, header.term) }, reply)
-    return this.#rpc.response.encode(toResponse(responseHeader(edge, answer.header), reply) as never)
+      return edge.answers.response({ revision, term: termFloor(edge, term), ageMs }, reply)
+    return this.#rpc.response.encode(toResponse(responseHeader(edge, header), reply) as never)
   }
 
   #throughRings(): void {
     const [edge, rpc] = [this.#edge, this.#rpc]
-    this.#gone = new AbortController()
-    const call = { meta: this.#meta, signal: this.#gone.signal }
     const decode = (): Result<unknown> => this.#decode(this.#bytes!)
-    const encode = (response: unknown): Encoded =>
-      response instanceof LargeRange ? response : rpc.response.encode(response as never)
-    void handleUnary(edge, rpc, call, { decode, encode }, this.rooms!).then(result => this.end(result))
+    const encode = (response: unknown): Encoded => this.#encodeMessage(response)
+    void handleUnary(edge, rpc, this.#call(), { decode, encode }, this.rooms!).then(result =>
+      this.end(result),
+    )
   }
 
   protected end(result: Result<Encoded>): void {
@@ -148,5 +187,4 @@ const mayBeLarge = (request: ClientRequest): boolean =>
 
 /** Users were switched on while it was under way, or what it had begun to read was compacted. */
 const isOvertaken = (rpc: AnyUnary, { code, outcome }: KvError): boolean =>
-  outcome === 'notApplied' &&
-  (code === 'authOutdated' || (code === 'compacted' && rpc.name === 'etcdserverpb.KV/Range'))
+  outcome === 'notApplied' && (code === 'authOutdated' || (code === 'compacted' && rpc.name === RANGE))

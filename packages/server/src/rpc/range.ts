@@ -1,7 +1,7 @@
-import { isPage, ok, type RangeReply, type ReplyHeader, type Result } from '@kvorum/model'
+import { isPage, ok, type RangeReply, type Reply, type ReplyHeader, type Result } from '@kvorum/model'
 import { toResponse } from '@kvorum/protocol'
 import { responseHeader, type Edge } from '../edge/edge.js'
-import { askNode } from './forward.js'
+import { askNode, type Adjust, type Answered } from './forward.js'
 import { gatherRange, isLargeReply, pagesOfWhole } from './gatherRange.js'
 import type { Call, RequestOf, ResponseOf, Unary } from './handler.js'
 import type { LargeRange } from './largeRange.js'
@@ -27,22 +27,35 @@ export const range: Unary<typeof RANGE> = async (edge, message, call) => {
 }
 
 async function readFrom(edge: Edge, message: Request, call: Call): Promise<Result<Response | LargeRange>> {
-  const answer = await askNode(
-    edge,
-    RANGE,
-    message,
-    call,
-    message.skip_count ? fittingUncounted : fitting,
-    null,
-  )
-  if (!answer.ok) return answer
-  const { request, header, reply } = answer.value
+  const answer = await askNode(edge, RANGE, message, call, firstPageOf(message), null)
+  return answer.ok ? completeRange(edge, answer.value, call) : answer
+}
+
+/** How the node is asked for a range that may not fit one page. */
+export const firstPageOf = (message: Request): Adjust => (message.skip_count ? fittingUncounted : fitting)
+
+/** Whether `completeRange` has more to do than to turn the reply into a message. */
+export const isIncomplete = (reply: Reply): boolean =>
+  reply.kind === 'op' && reply.op.kind === 'range' && (isPage(reply.op) || isLargeReply(reply.op))
+
+/** The whole response, from the node's first answer. */
+export async function completeRange(
+  edge: Edge,
+  { request, header, reply }: Answered,
+  call: Call,
+): Promise<Result<Response | LargeRange>> {
   const found = reply.kind === 'op' && reply.op.kind === 'range' ? reply.op : null
   if (found === null || request.kind !== 'read' || request.op.kind !== 'range')
     return ok(toResponse(responseHeader(edge, header), reply) as Response)
   const { op, pageBytes } = request
   if (pageBytes !== undefined && isPage(found))
-    return readRest(edge, pagesOf({ ...request, op }, pageBytes, message.skip_count), header, found, call)
+    return readRest(
+      edge,
+      pagesOf({ ...request, op }, pageBytes, request.countsAll !== true),
+      header,
+      found,
+      call,
+    )
   return ok(isLargeReply(found) ? await pagesOfWhole(edge, header, found) : small(edge, header, found))
 }
 

@@ -65,10 +65,10 @@ export interface RangeEnd {
 export const isLast = (next: RangePage['next']): next is RangeEnd => 'more' in next
 
 /** The node may be asked for the range in pages: it comes in key order, and nothing is left out of it. */
-export const isPlain = ({ order, target, countOnly, ...op }: RangeOp): boolean =>
-  order !== 'descend' &&
-  target === 'key' &&
-  !countOnly &&
+export const isPlain = (op: RangeOp): boolean =>
+  op.order !== 'descend' &&
+  op.target === 'key' &&
+  !op.countOnly &&
   op.minMod === 0 &&
   op.maxMod === 0 &&
   op.minCreate === 0 &&
@@ -158,11 +158,11 @@ async function ask(
 
 /** Of a range that may be too large for one page: it is answered as a whole where it is not. */
 export const fitting: Adjust = (_, request) =>
-  mayBePaged(request) ? { ...request, pageBytes: LIMITS.answerPageBytes, countsAll: true } : request
+  mayBePaged(request) ? { pageBytes: LIMITS.answerPageBytes, countsAll: true, ...request } : request
 
 /** The same, for a client that does not need the count. */
 export const fittingUncounted: Adjust = (_, request) =>
-  mayBePaged(request) ? { ...request, pageBytes: LIMITS.answerPageBytes } : request
+  mayBePaged(request) ? { pageBytes: LIMITS.answerPageBytes, ...request } : request
 
 const mayBePaged = (request: ClientRequest): request is ReadRequest =>
   request.kind === 'read' && request.op.kind === 'range' && isPlain(request.op) && !isPoint(request.op.range)
