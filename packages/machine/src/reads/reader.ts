@@ -1,9 +1,9 @@
 import type { Checksum, GroupId, KeyRange, Revision } from '@kvorum/model'
 import {
+  keysSnapshot,
   layersGet,
   type Overlay,
   overlayGet,
-  overlaySnapshot,
   type OverlaySnapshot,
   snapshotIsStale,
 } from '../rows/overlay.js'
@@ -77,7 +77,7 @@ class CommandView implements View {
   }
 
   layers(): OverlaySnapshot['layers'] {
-    return overlaySnapshot(this.#overlay).layers
+    return keysSnapshot(this.#overlay).layers
   }
 
   get ahead(): Ahead {

@@ -29,7 +29,7 @@ import { awaitLeader, enterStage } from '../calls/stages.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { agedHeader, termOf } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
-import { takeReadView } from '../store/readView.js'
+import { takeKeysView } from '../store/readView.js'
 import { runInMemory, runTask } from '../store/tasks.js'
 import { countReads } from './operations.js'
 
@@ -124,7 +124,7 @@ function readFromStore(
   const stored =
     op.kind === 'range' && pageBytes === undefined ? readStored(shard, overlay, op, at?.revision) : null
   if (stored !== null) return { view: null, step: stored }
-  const { reader, view } = takeReadView(turn, shard, at?.revision)
+  const { reader, view } = takeKeysView(turn, shard, at?.revision)
   const step = readOp(reader, op, request)
   const isOneKey = op.kind === 'range' && isPoint(op.range)
   return { view, step: isOneKey ? keepingRows(overlay, shard.checksum, step) : step }

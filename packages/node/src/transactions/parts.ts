@@ -5,7 +5,7 @@ import { awaitLeader } from '../calls/stages.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { oracleTerm } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
-import { takeReadView } from '../store/readView.js'
+import { takeKeysView } from '../store/readView.js'
 import { runTask } from '../store/tasks.js'
 
 /** Answers for this shard's part of a transaction. The prepare is applied here, and nothing moves under its locks. */
@@ -23,7 +23,7 @@ export function serveTransactionRead(
   const { branches, revision } = request
   const work = decodeWork(request.work)
   assert(isOperation(work), () => 'a transaction part without an operation has no answer')
-  const { reader, view } = takeReadView(turn, shard)
+  const { reader, view } = takeKeysView(turn, shard)
   runTask(turn, {
     group: group.id,
     view,
