@@ -36,7 +36,8 @@ export function publish(turn: Turn, group: Group, revision: Revision, events: Pl
   const hub = turn.state.hub.shards.get(group.id)
   if (hub === undefined) return
   if (events === null) publishLost(hub, revision, revision)
-  else publishTo(turn, hub, events)
+  else if (wantsEvents(turn, hub)) publishTo(turn, hub, events)
+  else passOver(hub.recent, revision)
 }
 
 /** How long after the last watcher events are kept for one that comes back. */
