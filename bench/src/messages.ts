@@ -45,6 +45,25 @@ export const serializableRequest = (key: Uint8Array): Buffer =>
 export const countRequest = (key: Uint8Array, end: Uint8Array): Buffer =>
   Buffer.concat([bytesField(1, key), bytesField(2, end), varintField(9, 1)])
 
+/** `limit` 0: all keys of the range. */
+export const listRequest = (key: Uint8Array, end: Uint8Array, limit: number): Buffer =>
+  Buffer.concat([bytesField(1, key), bytesField(2, end), varintField(3, limit)])
+
+/** As Kubernetes updates an object: put it if its revision is as expected (here: above 0), otherwise read it. */
+export function swapRequest(key: Uint8Array, value: Uint8Array): Buffer {
+  const modAboveZero = Buffer.concat([
+    varintField(1, 1),
+    varintField(2, 2),
+    bytesField(3, key),
+    varintField(6, 0),
+  ])
+  return Buffer.concat([
+    bytesField(1, modAboveZero),
+    putManyRequest([putRequest(key, value)]),
+    bytesField(3, bytesField(1, rangeRequest(key))),
+  ])
+}
+
 export const deleteRangeRequest = (key: Uint8Array, end: Uint8Array): Buffer =>
   Buffer.concat([bytesField(1, key), bytesField(2, end)])
 

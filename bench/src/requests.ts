@@ -1,4 +1,12 @@
-import { METHOD, putManyRequest, putRequest, rangeRequest, serializableRequest } from './messages.js'
+import {
+  listRequest,
+  METHOD,
+  putManyRequest,
+  putRequest,
+  rangeRequest,
+  serializableRequest,
+  swapRequest,
+} from './messages.js'
 
 /**
  * Random requests over a space of keys: one encoded template whose key digits (and, for puts, the first bytes
@@ -86,6 +94,55 @@ function readsLike(message: Buffer, space: KeySpace, seed: number): Requests {
       return message
     },
   }
+}
+
+/** Lists begin among the first so many keys, which fit into the scan cache. */
+const LISTED_KEYS = 20_000
+
+/** Ranges of so many adjacent keys. With a limit, the rest of the range is counted. */
+export const randomLists =
+  (keys: number, limit = 0) =>
+  (space: KeySpace, seed: number): Requests => {
+    const random = randomIndexes(seed)
+    const length = Math.min(keys, space.keys)
+    const starts = Math.min(LISTED_KEYS, space.keys - length + 1)
+    const message = listRequest(keyOf(space, 0), keyOf(space, 0), limit)
+    const [startAt, endAt] = digitsIn(message, space) as [number, number]
+    return {
+      path: METHOD.range,
+      responseBytesMin: space.valueBytes * Math.min(length, limit || length),
+      next: () => {
+        const start = random(starts)
+        patchDigits(message, startAt, start)
+        patchDigits(message, endAt, start + length)
+        return message
+      },
+    }
+  }
+
+/** Compare-and-swap transactions, all of which succeed. */
+export function randomSwaps(space: KeySpace, seed: number): Requests {
+  const random = randomIndexes(seed)
+  const message = swapRequest(keyOf(space, 0), valueBytes(space.valueBytes, seed))
+  const places = digitsIn(message, space)
+  return {
+    path: METHOD.txn,
+    responseBytesMin: 1,
+    next: () => {
+      const index = random(space.keys)
+      for (const at of places) patchDigits(message, at, index)
+      return message
+    },
+  }
+}
+
+/** Where the digits are, wherever the message has the first key. */
+function digitsIn(message: Buffer, space: KeySpace): number[] {
+  const key = keyOf(space, 0)
+  const places: number[] = []
+  for (let at = message.indexOf(key); at >= 0; at = message.indexOf(key, at + key.length))
+    places.push(at + space.prefix.length)
+  return places
 }
 
 /** etcd's own default for the operations of one transaction. */

@@ -1,4 +1,12 @@
-import { randomPuts, randomReads, randomSerializableReads, type KeySpace, type Requests } from './requests.js'
+import {
+  randomLists,
+  randomPuts,
+  randomReads,
+  randomSerializableReads,
+  randomSwaps,
+  type KeySpace,
+  type Requests,
+} from './requests.js'
 
 /**
  * One load: `put:64` is a closed loop with 64 in flight, `read@2000` an open loop of 2000 a second; both go to all nodes, or
@@ -17,12 +25,15 @@ const REQUESTS = {
   put: { title: 'put', make: randomPuts },
   read: { title: 'read', make: randomReads },
   serializable: { title: 'serializable read', make: randomSerializableReads },
+  swap: { title: 'compare-and-swap', make: randomSwaps },
+  list10: { title: 'list of 10', make: randomLists(10) },
+  list100: { title: 'list of 100', make: randomLists(100) },
+  page: { title: 'first 10 of 1000', make: randomLists(1_000, 10) },
 } as const satisfies Record<string, { title: string; make: (space: KeySpace, seed: number) => Requests }>
 
 export function parseRow(name: string): Row {
-  const [, request, sign, amount, leader] =
-    /^(put|read|serializable)([:@])([1-9]\d*)(@leader)?$/.exec(name) ?? []
-  if (request === undefined)
+  const [, request, sign, amount, leader] = /^(\w+)([:@])([1-9]\d*)(@leader)?$/.exec(name) ?? []
+  if (request === undefined || !Object.hasOwn(REQUESTS, request))
     throw new Error(
       `--rows: '${name}' is not a load; write for example put:64, read@2000, serializable:256 or put:256@leader`,
     )

@@ -12,13 +12,15 @@ const DEFAULT_ROWS = [
   'put:1,put:64,put:256,put:256@leader,put:1000',
   'read:1,read:64,read:256,read:256@leader,read:1000',
   'serializable:256,put@2000',
+  'swap:64,list10:64,list100:64,page:64',
 ].join()
 
 const DEFAULT_PLOT = 'bench.svg'
 
 export const USAGE = `npm run bench -- [options]
   --rows LIST         loads, by commas: put:64 (64 in flight), read@2000 (2000 a second), serializable:64 (reads
-                      that a node answers by itself), put:64@leader (sent to the leader only); default
+                      that a node answers by itself), put:64@leader (sent to the leader only), swap:64
+                      (compare-and-swap), list10:64 and list100:64 (ranges), page:64 (10 keys of 1000); default
                       ${DEFAULT_ROWS.replace(/,(?=read:1,|serializable)/g, ',\n                      ')}
   --only SIDE         one of ours, etcd (with the flags that our servers have as well), etcd-defaults (with none)
   --etcd PATH         the etcd to compare with, or its folder; by default the first one on the PATH

@@ -5,7 +5,15 @@ import { Http2Connection, type Reply } from '#src/http2/connection.js'
 import { decodeHead } from '#src/http2/hpack.js'
 import { closedLoop, openLoop } from '#src/load.js'
 import { putRequest, readStatus } from '#src/messages.js'
-import { fillRequests, keyOf, randomPuts, randomReads, randomSerializableReads } from '#src/requests.js'
+import {
+  fillRequests,
+  keyOf,
+  randomLists,
+  randomSwaps,
+  randomPuts,
+  randomReads,
+  randomSerializableReads,
+} from '#src/requests.js'
 import { parseRow } from '#src/rows.js'
 import { markdownTable, median } from '#src/table.js'
 
@@ -204,6 +212,11 @@ t.test('requests are the bytes that a protobuf encoder would write', async t => 
   const [read, serializable] = [randomReads(space, 9).next(), randomSerializableReads(space, 9).next()]
   t.match(read.subarray(2).toString(), /^p\/0000000\d{3}$/)
   t.same(serializable, Buffer.concat([read, Buffer.from([7 * 8, 1])]), 'RangeRequest.serializable')
+  const keysIn = (message: Buffer): number[] =>
+    [...message.toString('latin1').matchAll(/p\/(\d{10})/g)].map(([, digits]) => Number(digits))
+  const [start, end] = keysIn(randomLists(100)(space, 9).next())
+  t.equal(end! - start!, 100)
+  t.same(keysIn(randomSwaps(space, 9).next()), [read, read, read].flatMap(keysIn), 'compared, put and read')
   t.equal([...fillRequests(space)].length, Math.ceil(1_000 / 128))
   // StatusResponse {header {member_id: 2^63 + 1}, version: "3.5.0", leader: 7}
   const header = Buffer.from([0x10, 0x81, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x01])
