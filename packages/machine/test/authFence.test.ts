@@ -10,7 +10,8 @@ import {
   type KeyRange,
   type ShardCommand,
 } from '@kvorum/model'
-import { applyNext, createShard, execute, flush, restart, type Shard } from './shard.js'
+import { applyCommand } from '@kvorum/machine'
+import { applyNext, createShard, drive, execute, fetchAhead, flush, restart, type Shard } from './shard.js'
 
 const put = (key: string, lease = 0): ShardCommand => ({
   kind: 'write',
@@ -112,3 +113,29 @@ t.test('keys of a lease that are writable are not read one by one', async t => {
   t.equal(attach([{ start: utf8('b'), end: utf8('f/99') }]), 'permissionDenied', 'only the last key')
   t.equal(attach(writable), 'applied')
 })
+
+t.test(
+  'the keys of a lease are fetched with the batch, so checking them holds up no later entry',
+  async t => {
+    const shard = createShard()
+    execute(shard, { kind: 'leaseGrant', id: leaseId(7n), ttl: 60 })
+    execute(shard, put('mine/1', 7))
+    flush(shard)
+    const header = { ...NO_HEADER, writable: [{ start: utf8('mine/'), end: utf8('mine0') }] }
+    const data = encodeShardCommand(put('mine/1', 7), header)
+    const ahead = fetchAhead(shard, data)
+    const apply = (): string => {
+      const at = { index: shard.log.push(data), term: 1, data }
+      const { result } = drive(shard, applyCommand(shard.machine, shard.overlay, at, ahead))
+      return result.ok ? 'applied' : result.error.code
+    }
+    let fetches = 0
+    shard.atFetch = () => void fetches++
+    t.equal(apply(), 'applied')
+    t.equal(fetches, 0)
+    execute(shard, put('theirs', 7))
+    t.equal(apply(), 'permissionDenied', 'a key that was attached after the fetch counts')
+    flush(shard)
+    t.equal(apply(), 'permissionDenied', 'also when it has left the layers')
+  },
+)

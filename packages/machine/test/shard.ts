@@ -99,7 +99,7 @@ export function applyNext(shard: Shard, fetched = false): Outcome {
 }
 
 export function fetchAhead(shard: Shard, data: Uint8Array): Prefetched {
-  const need = prefetch(shard.machine, decodeShardCommand(data))
+  const need = prefetch(shard.machine, decodeShardCommand(data), commandHeader(data))
   return { need, overlay: overlaySnapshot(shard.overlay), answer: shard.store.answer(need) }
 }
 

@@ -1,5 +1,6 @@
 import {
   type Checksum,
+  type CommandHeader,
   decodeWork,
   equalBytes,
   intersectRanges,
@@ -7,6 +8,7 @@ import {
   isPoint,
   type KeyRange,
   type LeaseId,
+  leasesOf,
   type Op,
   type PlainPut,
   rangeContains,
@@ -30,7 +32,27 @@ import type { Machine } from '../state/machine.js'
  * What the command will probably ask for first, so that one fetch can serve many entries. Only a hint: the
  * command asks for what is missing, and looks at the layers itself.
  */
-export function prefetch(machine: Machine, command: ShardCommand): StoreNeed {
+export function prefetch(
+  machine: Machine,
+  command: ShardCommand,
+  header: CommandHeader | null = null,
+): StoreNeed {
+  const need = commandNeeds(machine, command)
+  if (header?.writable === undefined) return need
+  // The user's permissions are checked against all keys of these leases.
+  const scans = leasesAttachedBy(command)
+    .slice(0, SCANS_MAX)
+    .flatMap(lease => attachmentsOf(machine, lease).scans)
+  return { gets: need.gets, scans: [...need.scans, ...scans] }
+}
+
+function leasesAttachedBy(command: ShardCommand): readonly LeaseId[] {
+  if (command.kind === 'write') return [...leasesOf(command.op)]
+  const work = command.kind === 'prepare' ? decodeWork(command.prepare.work) : null
+  return work?.kind === 'attach' ? work.leases : []
+}
+
+function commandNeeds(machine: Machine, command: ShardCommand): StoreNeed {
   switch (command.kind) {
     case 'write':
       return footprintOf(command.op, machine.range)

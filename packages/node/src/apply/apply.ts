@@ -170,8 +170,8 @@ function fetchBatch(turn: Turn, group: Group): void {
     if (machine.shard === null) return NOTHING
     // Asking a put for its command would decode it.
     if (pending.put !== null) return prefetchPut(overlay, pending.put)
-    const { command } = pending
-    return command === null ? NOTHING : notInMemory(overlay, prefetch(machine.shard, command))
+    const { command, header } = pending
+    return command === null ? NOTHING : notInMemory(overlay, prefetch(machine.shard, command, header))
   })
   const need = joined(needs)
   if (need.gets.length === 0 && need.scans.length === 0) {
