@@ -103,6 +103,17 @@ t.test('a range that is read often outlasts a scan of everything', async t => {
   t.equal(read(prefix(names[0]!)), null)
 })
 
+t.test('an older reader does not get a newer neighbour joined to its range', async t => {
+  const { cache, write, fill } = cachedModel(1e9)
+  write([put('Ca', 'v'.repeat(40_000)), put('Cb', 'v'.repeat(40_000))])
+  fill(ALL)
+  write([put('Ca'), put('Cb')])
+  const batch = cache.lastBatch
+  write([put('Cb', 'newer')])
+  cache.read(prefix('Cb'), cache.lastBatch)
+  t.same(cache.read(ALL, batch), { rows: [put('Ca')], more: true })
+})
+
 t.test('a range that is only written is dropped', async t => {
   const { cache, write, fill } = cachedModel(1e9)
   fill(ALL)
@@ -125,6 +136,38 @@ t.test('a queue leaves nothing behind', async t => {
   }
   t.equal(read(ALL)?.rows.length, 300)
   t.ok(cache.memoryBytes < 20_000, `${cache.memoryBytes} bytes`)
+})
+
+t.test('the number of ranges is bounded, however small they are', async t => {
+  const { fill, read } = cachedModel(1e9)
+  const scans = Array.from({ length: 6_000 }, (_, at) => prefix(`C${10_000 + at}`))
+  scans.forEach(fill)
+  const kept = scans.filter(scan => read(scan) !== null).length
+  t.ok(kept > 3_000 && kept <= 4_096, `${kept} are kept`)
+})
+
+const manyPuts = (count: number, bytes: number): StoreWrite[] =>
+  Array.from({ length: count }, (_, at) => put(`C${10_000 + at}`, 'v'.repeat(bytes)))
+
+t.test('a value that is kept does not keep its whole range alive', async t => {
+  const { write, fill, read } = cachedModel(1e9)
+  write(manyPuts(128, 490))
+  fill(ALL)
+  t.ok(read(ALL)!.rows.every(({ value }) => value.buffer.byteLength <= Buffer.poolSize))
+})
+
+t.test('much copying is done in slices', async t => {
+  const { cache, write, fill, read } = cachedModel(1e9)
+  const puts = manyPuts(1_000, 4_000)
+  write(puts)
+  fill(ALL)
+  let hasPaused = false
+  setImmediate(() => (hasPaused = true))
+  await cache.readAll([ALL, ALL], cache.lastBatch)
+  t.ok(hasPaused, 'between the scans of a fetch')
+  write(puts.filter((_, at) => at % 8 === 0))
+  const { rows, more } = read({ ...ALL, values: false })!
+  t.ok(more && rows.length < 500, 'and a count merges the changes of only some ranges per page')
 })
 
 t.test('scans that did not ask for it, or that leave the current versions, are not cached', async t => {

@@ -139,7 +139,8 @@ export class Moment {
 
   async #answer({ gets, scans }: StoreNeed): Promise<StoreAnswer> {
     this.#guard.prepare()
-    const cached = scans.map(scan => this.#cache.read(scan, this.#batch))
+    if (!scans.some(scan => scan.cached === true)) return this.#read({ gets, scans })
+    const cached = await this.#cache.readAll(scans, this.#batch)
     const missed = scans.filter((_, at) => cached[at] === null)
     const { values, pages } =
       gets.length + missed.length === 0 ? NOTHING : await this.#read({ gets, scans: missed })

@@ -53,12 +53,23 @@ export class PackedRows {
     return rows
   }
 
-  /** Copies them at once, and returns a function that gives each one. */
+  /** Returns a function that gives each one, in order. Neighbours are copied together. */
   #copyPieces(first: number, end: number): (piece: number) => Buffer {
     const starts = this.#starts
-    const { buffer, byteOffset } = copyPart(this.#bytes, starts[first]!, starts[end]!)
-    const shift = byteOffset - starts[first]!
-    return piece => new BufferView(buffer, shift + starts[piece]!, this.#lengthOf(piece))
+    let copied = first
+    let memory: ArrayBufferLike
+    let shift = 0
+    return piece => {
+      const start = starts[piece]!
+      if (piece === copied) {
+        do copied++
+        while (copied < end && starts[copied + 1]! - start < SHARED_BYTES_MAX)
+        const copy = copyPart(this.#bytes, start, starts[copied]!)
+        memory = copy.buffer
+        shift = copy.byteOffset - start
+      }
+      return new BufferView(memory, shift + start, this.#lengthOf(piece))
+    }
   }
 
   #append(piece: Uint8Array): void {
@@ -81,6 +92,9 @@ export class PackedRows {
     return length < key.length
   }
 }
+
+/** Whoever keeps one value keeps alive all that were copied with it. */
+const SHARED_BYTES_MAX = 4 * 1024
 
 /** A number in an array, with the array's spare room. */
 const START_BYTES = 12

@@ -1,3 +1,4 @@
+import { setImmediate as nextRound } from 'node:timers/promises'
 import { TABLES } from '@kvorum/machine'
 import { toKeyString, type StorePage, type StoreRow, type StoreScan, type StoreWrite } from '@kvorum/model'
 import { CachedRange, type Bounds, type Change, type RangeRows } from './cachedRange.js'
@@ -9,6 +10,15 @@ const TABLE: Bounds = {
   gte: String.fromCharCode(TABLES.current),
   lt: String.fromCharCode(TABLES.current + 1),
 }
+
+/** Every insertion moves the ranges behind it. */
+const RANGES_MAX = 4_096
+/** An eviction goes through all ranges, so it makes some room to spare. */
+const KEPT_SHARE = 15 / 16
+
+/** Bytes that are copied between two rounds of the event loop: a few milliseconds. A row costs as much as `ROW_WORK` bytes. */
+const SLICE_WORK = 1024 * 1024
+const ROW_WORK = 128
 
 /**
  * The ranges of the store that were scanned recently (docs/decisions/0033). It always shows the store after the last batch that
@@ -24,6 +34,8 @@ export class ScanCache {
   #coming: Change[] | null = null
   /** Where the search for a range to evict goes on. */
   #hand = 0
+  /** Of all reads so far; see `SLICE_WORK`. */
+  #work = 0
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -38,19 +50,32 @@ export class ScanCache {
     return this.#bytes
   }
 
-  /** The page ends early where the cached ranges do. Null: LevelDB has to be asked. */
+  /** `read` for each scan, with pauses for other work. */
+  async readAll(scans: readonly StoreScan[], batch: number): Promise<(StorePage | null)[]> {
+    const pages: (StorePage | null)[] = []
+    let begun = this.#work
+    for (const scan of scans) {
+      if (this.#work - begun > SLICE_WORK) begun = await nextRound().then(() => this.#work)
+      pages.push(this.read(scan, batch))
+    }
+    return pages
+  }
+
+  /** The page ends early where the cached ranges do, or after many of them had changes to merge. Null: LevelDB has to be asked. */
   read(scan: StoreScan, batch: number): StorePage | null {
     let rest = boundsOf(scan)
     if (rest === null) return null
     const rows: StoreRow[] = []
     const fill = { rows: 0, bytes: 0 }
-    while (rest.gte < rest.lt) {
+    const begun = this.#work
+    while (rest.gte < rest.lt && this.#work - begun <= SLICE_WORK) {
       const range = this.#firstFor(scan, rest, batch)
-      if (range === null || !range.readInto(rows, fill, scan, rest))
-        return rows.length === 0 ? null : { rows, more: true }
+      if (range === null || !range.readInto(rows, fill, scan, rest)) break
       rest = scan.reverse ? { gte: rest.gte, lt: range.gte } : { gte: range.lt, lt: rest.lt }
     }
-    return { rows, more: false }
+    this.#work += fill.bytes + ROW_WORK * fill.rows
+    const more = rest.gte < rest.lt
+    return more && rows.length === 0 ? null : { rows, more }
   }
 
   /** Takes a verified page, unless writes that it lacks have passed by already. */
@@ -114,6 +139,7 @@ export class ScanCache {
     const range = at < 0 ? null : this.#ranges[at]!
     if (range === null || range.since > batch || (scan.values && !range.hasValues)) return null
     if (!range.hasChanges) return range
+    this.#work += range.memoryBytes
     this.#insert(range.within(range), batch)
     return this.#firstFor(scan, rest, batch)
   }
@@ -141,13 +167,20 @@ export class ScanCache {
 
   /** A range that was read since the hand last passed it stays for another round. */
   #evict(): void {
-    while (this.#bytes > this.#bytesMax) {
-      if (this.#hand >= this.#ranges.length) this.#hand = 0
-      const range = this.#ranges[this.#hand]!
-      if (range.wasRead) this.#hand++
-      else this.#replace(this.#hand, this.#hand + 1, [])
+    const ranges = this.#ranges
+    if (this.#bytes <= this.#bytesMax && ranges.length <= RANGES_MAX) return
+    const gone = new Set<CachedRange>()
+    while (this.#bytes > KEPT_SHARE * this.#bytesMax || ranges.length - gone.size > KEPT_SHARE * RANGES_MAX) {
+      if (this.#hand >= ranges.length) this.#hand = 0
+      const range = ranges[this.#hand++]!
+      if (!range.wasRead && !gone.has(range)) {
+        gone.add(range)
+        this.#bytes -= range.memoryBytes
+      }
       range.wasRead = false
     }
+    this.#hand = ranges.slice(0, this.#hand).filter(range => !gone.has(range)).length
+    this.#ranges = ranges.filter(range => !gone.has(range))
   }
 }
 
