@@ -128,11 +128,11 @@ export abstract class UnaryCall implements Asker {
   }
 
   async #complete(first: Answered): Promise<void> {
-    const result = await completeRange(this.#edge, first, this.#call()).catch((error: unknown) =>
-      failure(this.#edge, RANGE, error),
-    )
+    const result = await completeRange(this.#edge, first, this.#call())
+      .then(whole => (whole.ok ? ok(this.#encodeMessage(whole.value)) : whole))
+      .catch((error: unknown) => failure(this.#edge, RANGE, error))
     this.rooms!.answered = performance.now()
-    if (result.ok) this.end(ok(this.#encodeMessage(result.value)))
+    if (result.ok) this.end(result)
     else this.#refused(result.error)
   }
 
