@@ -93,11 +93,15 @@ export class ByteWriter {
     return this.#length
   }
 
-  /** Returns the length and checksum of the bytes written so far, and drops them. */
-  takeSum(checksum: Checksum): Sum {
-    const length = this.#length
+  /** The length and checksum of the bytes written so far. */
+  sum(checksum: Checksum): Sum {
+    return { length: this.#length, crc: checksumOf(checksum, this.#buffer, 0, this.#length, 0) }
+  }
+
+  /** Drops the bytes written so far. Not after `finish`, whose result would be overwritten. */
+  clear(): this {
     this.#length = 0
-    return { length, crc: checksumOf(checksum, this.#buffer, 0, length, 0) }
+    return this
   }
 
   /** The bytes written so far, in a buffer of their own size. */

@@ -52,8 +52,8 @@ function sharedEnds<Item>(a: readonly Item[], b: readonly Item[]): { head: numbe
 const SCRATCH = new ByteWriter()
 
 export function sumOf<Item>(item: Item, write: WriteItem<Item>, checksum: Checksum): Sum {
-  write(SCRATCH, item)
-  return SCRATCH.takeSum(checksum)
+  write(SCRATCH.clear(), item)
+  return SCRATCH.sum(checksum)
 }
 
 function joinParts(front: Sum, parts: readonly Sum[], from: number, to: number): Sum {
