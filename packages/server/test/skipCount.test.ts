@@ -21,8 +21,9 @@ for (const flags of [[], ['--initial-split-keys=d,e,o,zz']]) {
     const { node } = server.server
     await until(() => node.status().ready, 'all shards')
     for (const key of KEYS) await caller.call('etcdserverpb.KV/Put', { key: bytes(key) })
-    const asked = t.capture(node, 'request', node.request.bind(node))
-    const hasCounted = (): boolean => asked().some(({ args }) => isCounting(args[0]))
+    const requested = t.capture(node, 'request', node.request.bind(node))
+    const asked = t.capture(node, 'ask', node.ask.bind(node))
+    const hasCounted = (): boolean => [...requested(), ...asked()].some(({ args }) => isCounting(args[0]))
 
     for (let limit = 1; limit <= KEYS.length + 1; limit++) {
       const page = await caller.call('etcdserverpb.KV/Range', { ...ALL, limit, skip_count: true })

@@ -173,7 +173,7 @@ const PROMISES: readonly Variant[] = [
   patched(
     'a transaction is accounted for without its heirs',
     { transactions: [HALVES], splits: [split('b')], watch: true, watchByLog: true },
-    patch('accounted.js', '[...before.waiting, ...newHeirs]', 'before.waiting'),
+    patch('accounted.js', 'before.waiting.concat(newHeirs)', 'before.waiting'),
   ),
 ]
 
@@ -256,8 +256,8 @@ const TRANSACTIONS: readonly Variant[] = [
     { transactions: [BOTH], writes: ['a'] },
     patch(
       'stamping.js',
-      'export const commitProposed = (leader, revision) => ({',
-      'export const commitProposed = leader => leader; export const raise = (leader, revision) => ({',
+      'export const commitProposed = (leader, revision) =>',
+      'export const commitProposed = leader => leader; export const raise = (leader, revision) =>',
     ),
   ),
   patched(
@@ -265,8 +265,8 @@ const TRANSACTIONS: readonly Variant[] = [
     { transactions: [transaction(['x'], ['a'])], writes: ['a'] },
     patch(
       'stamping.js',
-      'export const commitProposed = (leader, revision) => ({',
-      'export const commitProposed = leader => leader; export const raise = (leader, revision) => ({',
+      'export const commitProposed = (leader, revision) =>',
+      'export const commitProposed = leader => leader; export const raise = (leader, revision) =>',
     ),
   ),
   patched(
