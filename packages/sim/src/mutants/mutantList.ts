@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (raft.role !== 'leader' || raft.commit < raft.termStart)",
     replacement: "if (raft.role !== 'leader')",
     profile: 'elections',
-    seeds: [6],
+    seeds: [8],
     breaks: 'I56',
   },
   {
@@ -91,7 +91,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (isJoint(raft.config) || newestConfig(raft).index > raft.commit)',
     replacement: 'if (isJoint(raft.config))',
     profile: 'members',
-    seeds: [6],
+    seeds: [3],
     breaks: 'I12',
   },
   {
@@ -157,7 +157,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].map(row => row()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [18],
+    seeds: [6],
     breaks: BY_ITSELF,
   },
   {
@@ -238,7 +238,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (!isOwn(command) && !passesFence(',
     replacement: 'if (false && !passesFence(',
     profile: 'swarm',
-    seeds: [6],
+    seeds: [17],
     breaks: 'I37',
   },
   {

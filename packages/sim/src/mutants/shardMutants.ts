@@ -282,7 +282,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isFilling(group) && isAsked(call)',
     replacement: 'isFilling(group) && !isUnchecked(group) && isAsked(call)',
     profile: 'catchUps',
-    seeds: [1],
+    seeds: [7],
   },
   {
     id: 'M82',
@@ -379,7 +379,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [18],
+    seeds: [21],
     breaks: 'I64',
   },
   {
