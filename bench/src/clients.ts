@@ -1,13 +1,14 @@
 import { parseArgs } from 'node:util'
 import { ClientProcess } from './clients/clientProcess.js'
 import { keyOf, LIBRARIES, type LibraryName } from './clients/library.js'
-import type { Load, Outcome } from './clients/program.js'
+import type { Load } from './clients/program.js'
+import { COLUMNS, type Turn } from './clients/turns.js'
 import { isInstalled, type Cluster, type System } from './cluster.js'
 import { Clusters } from './clusters.js'
 import { useEtcd } from './etcd.js'
 import { machineLine, versionOf } from './machine.js'
 import { cpuSeconds } from './processes.js'
-import { figure, markdownTable, median } from './table.js'
+import { figure, markdownTable } from './table.js'
 
 /**
  * What one Node process gets done with a client library: kvorum's on kvorum, and npm etcd3 on etcd. Each library has a process
@@ -17,9 +18,10 @@ import { figure, markdownTable, median } from './table.js'
 const USAGE = `npm run bench:client -- [options]
   --etcd PATH         the etcd to compare with, or its folder; by default the first one on the PATH
   --loads LIST        put:256,read:256,put:1,read:1
+  --libraries LIST    kvorum, plain (no session), alone (no pipelining), etcd3; the first is compared with the rest (all)
   --nodes N           of each cluster (3)
   --shards N          of kvorum's cluster, up to 100 (1)
-  --rounds N          turns of each load with each library; the report has the medians (3)
+  --rounds N          turns of each load with each library (3)
   --seconds N         measured part of one turn (4)
   --warmup N          seconds before it (2)`
 
@@ -28,6 +30,7 @@ const { values } = parseArgs({
   options: {
     etcd: { type: 'string' },
     loads: option('put:256,read:256,put:1,read:1'),
+    libraries: option(Object.keys(LIBRARIES).join()),
     nodes: option('3'),
     shards: option('1'),
     rounds: option('3'),
@@ -38,8 +41,6 @@ const { values } = parseArgs({
 })
 
 const KEYS = 10_000
-
-type Turn = Outcome & { readonly nodesCpuMicros: number }
 
 interface Side {
   readonly name: LibraryName
@@ -69,7 +70,7 @@ async function main(): Promise<void> {
 async function openSides(clusters: Clusters): Promise<Side[]> {
   const running = new Map<System, Cluster>()
   const sides: Side[] = []
-  for (const name of Object.keys(LIBRARIES) as LibraryName[]) {
+  for (const name of values.libraries.split(',').map(libraryNamed)) {
     const { system } = LIBRARIES[name]
     if (!isInstalled(system)) continue
     const cluster =
@@ -80,6 +81,11 @@ async function openSides(clusters: Clusters): Promise<Side[]> {
     sides.push({ name, cluster, client: await ClientProcess.start(name, endpoints), turns: new Map() })
   }
   return sides
+}
+
+function libraryNamed(name: string): LibraryName {
+  if (Object.hasOwn(LIBRARIES, name)) return name as LibraryName
+  throw new Error(`--libraries: '${name}' is not one of ${Object.keys(LIBRARIES).join(', ')}`)
 }
 
 function flagsOf(system: System): string[] {
@@ -115,34 +121,26 @@ function loadOf(text: string, seconds: string): Load {
   }
 }
 
-const COLUMNS: readonly (readonly [string, (turn: Turn) => number])[] = [
-  ['calls/s', ({ calls, seconds }) => calls / seconds],
-  ['p50 ms', ({ p50 }) => p50],
-  ['p99 ms', ({ p99 }) => p99],
-  ['client CPU µs', ({ cpuMicros }) => cpuMicros],
-  ['nodes CPU µs', ({ nodesCpuMicros }) => nodesCpuMicros],
-]
-
 function report(sides: readonly Side[], loads: readonly string[]): string {
   const of = (side: Side, load: string): number[] =>
-    COLUMNS.map(([, read]) => median((side.turns.get(load) ?? []).map(read)))
+    COLUMNS.map(([, read]) => read(side.turns.get(load) ?? []))
   const head = COLUMNS.map(([title]) => title)
   const rows = loads.flatMap(load =>
     sides.map(side => [load, LIBRARIES[side.name].title, ...of(side, load).map(figure)]),
   )
-  const [kvorum, ...others] = sides
+  const [first, ...others] = sides
   const ratios = loads.flatMap(load =>
     others.map(other => [
       load,
       LIBRARIES[other.name].title,
-      ...of(kvorum!, load).map((value, at) => figure(value / of(other, load)[at]!)),
+      ...of(first!, load).map((value, at) => figure(value / of(other, load)[at]!)),
     ]),
   )
   const systems = [...new Set(sides.map(({ name }) => LIBRARIES[name].system))].map(versionOf)
   return [
     `${machineLine()}. ${systems.join(' and ')}; nodes of each: ${values.nodes}; shards: ${values.shards}.`,
     markdownTable(['load', 'client', ...head], rows),
-    `${LIBRARIES.kvorum.title} divided by`,
+    `${LIBRARIES[first!.name].title} divided by`,
     markdownTable(['load', 'client', ...head], ratios),
   ].join('\n\n')
 }
