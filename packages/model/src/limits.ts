@@ -142,6 +142,8 @@ export const LIMITS = {
   rowCacheBytes: 48 * MiB,
   /** Recently scanned ranges that the state store keeps in memory. Without a bound, one export would load all keys. */
   scanCacheBytes: 32 * MiB,
+  /** A count bypasses that cache after so many keys, so that it does not evict everything else. */
+  cachedCountKeysMax: 65_536,
   /** A background batch of the state store is written when this much has gathered, or after `flushAfterMs`. */
   flushBytes: 4 * MiB,
   /** The same for many small rows: a scan has to bring those in order that are not in the store yet, within its turn. */

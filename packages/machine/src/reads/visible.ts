@@ -134,8 +134,12 @@ export function openCursor(range: KeyRange, revision: Revision, reverse = false)
 /** For checks of a whole shard, which must see what is on disk, and should not push out of the cache what clients read. */
 export function openUncached(range: KeyRange, revision: Revision): KeyCursor {
   const cursor = openCursor(range, revision)
-  cursor.current &&= { ...cursor.current, cached: false }
+  bypassCache(cursor)
   return cursor
+}
+
+export function bypassCache(cursor: KeyCursor): void {
+  cursor.current &&= { ...cursor.current, cached: false }
 }
 
 /** For a walk that is known to be long: larger steps, of `bytes` each. */
@@ -350,6 +354,7 @@ export function* countRest(view: View, cursor: KeyCursor): Step<number> {
   let count = 0
   while (!cursor.done) {
     if (cursor.point) return (yield* onlyKey(view, cursor)).length
+    if (count >= LIMITS.cachedCountKeysMax) bypassCache(cursor)
     if (!mustAskPast(view, cursor.revision)) count += (yield* nextRowKeys(view, cursor)).length
     else if (cursor.older.by !== 'corrections') count += (yield* nextOlder(view, cursor)).length
     else return count + (yield* countCorrected(view, cursor, cursor.older.later))
@@ -365,7 +370,9 @@ function* nextRowKeys(view: View, cursor: KeyCursor): Step<readonly StoreRow[]> 
 
 function* countCorrected(view: View, cursor: KeyCursor, { rows, replaced }: LaterChanges): Step<number> {
   let count = replaced.length
-  while (!cursor.done)
+  while (!cursor.done) {
+    if (count >= LIMITS.cachedCountKeysMax) bypassCache(cursor)
     for (const { key } of yield* nextRowKeys(view, cursor)) if (!rows.has(toKeyString(key))) count++
+  }
   return count
 }

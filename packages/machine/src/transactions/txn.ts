@@ -16,7 +16,7 @@ import {
 } from '@kvorum/model'
 import { addOwnDelete, addOwnPut, createOwnWrites, ownDeleted, type OwnWrites } from '../reads/ownWrites.js'
 import { chargeOf, checkRevision, readRangeOp, type RangeSource } from '../reads/rangeRead.js'
-import { lookup, lookupNow, nextPage, openCursor } from '../reads/visible.js'
+import { bypassCache, lookup, lookupNow, nextPage, openCursor } from '../reads/visible.js'
 import { currentKey } from '../rows/rowKeys.js'
 import { NO_NEED, type Step } from '../rows/step.js'
 import { warmRows } from '../rows/view.js'
@@ -200,6 +200,8 @@ function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpRep
   for (;;) {
     const page = yield* nextPage(run.source.view, cursor)
     if (page === null) break
+    // A large delete would fill the cache with rows that nobody will read again.
+    bypassCache(cursor)
     for (const old of page) {
       if (ownDeleted(run.own, old.key)) continue
       deleted++

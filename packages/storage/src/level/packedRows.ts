@@ -12,19 +12,22 @@ export class PackedRows {
   readonly count: number
   readonly #bytes: Buffer
   /** Where each key starts, then each value, then the end. */
-  readonly #starts: number[] = [0]
+  readonly #starts: Uint32Array
 
   constructor(rows: readonly StoreRow[]) {
     this.count = rows.length
-    this.#bytes = Buffer.allocUnsafeSlow(
-      rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0),
-    )
-    for (const { key } of rows) this.#append(key)
-    for (const { value } of rows) this.#append(value)
+    const starts = 2 * rows.length + 1
+    const bytes = rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0)
+    const buffer = new ArrayBuffer(starts * Uint32Array.BYTES_PER_ELEMENT + bytes)
+    this.#starts = new Uint32Array(buffer, 0, starts)
+    this.#bytes = new BufferView(buffer, this.#starts.byteLength, bytes)
+    let piece = 0
+    for (const { key } of rows) this.#set(piece++, key)
+    for (const { value } of rows) this.#set(piece++, value)
   }
 
   get memoryBytes(): number {
-    return this.#bytes.length + START_BYTES * this.#starts.length
+    return this.#bytes.length + this.#starts.byteLength
   }
 
   /** How many keys are below this one, which is a key string. */
@@ -72,10 +75,11 @@ export class PackedRows {
     }
   }
 
-  #append(piece: Uint8Array): void {
-    const start = this.#starts.at(-1)!
-    this.#bytes.set(piece, start)
-    this.#starts.push(start + piece.length)
+  /** In order: each piece starts where the one before it ends. */
+  #set(piece: number, bytes: Uint8Array): void {
+    const start = this.#starts[piece]!
+    this.#bytes.set(bytes, start)
+    this.#starts[piece + 1] = start + bytes.length
   }
 
   #lengthOf(piece: number): number {
@@ -95,6 +99,3 @@ export class PackedRows {
 
 /** Whoever keeps one value keeps alive all that were copied with it. */
 const SHARED_BYTES_MAX = 4 * 1024
-
-/** A number in an array, with the array's spare room. */
-const START_BYTES = 12
