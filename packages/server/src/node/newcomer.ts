@@ -60,6 +60,9 @@ function placeOf(answer: Told, directory: DirectoryIdentity | null): Place {
   }
 }
 
+/** With --auto-replace: the others may still count a member that has just stopped as connected, and refuse to replace it. */
+const REFUSAL_RETRY_MS = 10_000
+
 /** Null: none of them could tell within that time. */
 async function askMembers(
   { config, logger, peerTls }: NodeSetup,
@@ -74,13 +77,19 @@ async function askMembers(
     ...(config.autoJoin && directory === null ? { adds: true as const } : {}),
   }
   const until = performance.now() + withinMs
+  const retryMs = config.autoReplace && directory === null ? REFUSAL_RETRY_MS : 0
+  let refusedAt: number | null = null
   for (let round = 0; ; round++) {
     const answers = await Promise.all(urls.map(url => askToJoin(addressOf(url), request, ASK_MS, peerTls)))
     const told = answers.find(answer => answer.kind === 'member')
     if (told !== undefined) return told
     const refused = answers.find(answer => answer.kind === 'refused')
-    if (refused !== undefined) throw new StartError(refused.reason)
-    if (performance.now() > until) return null
+    if (refused !== undefined) {
+      refusedAt ??= performance.now()
+      if (performance.now() - refusedAt >= retryMs) throw new StartError(refused.reason)
+    }
+    // A refusal proves that the cluster exists, so this server must not start as a founder.
+    if (refusedAt === null && performance.now() > until) return null
     if (round % ROUNDS_PER_LINE === 0)
       logger.info({ asked: urls.length }, 'waiting for a member of the cluster to answer')
     await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
