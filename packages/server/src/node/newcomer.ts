@@ -78,18 +78,16 @@ async function askMembers(
   }
   const until = performance.now() + withinMs
   const retryMs = config.autoReplace && directory === null ? REFUSAL_RETRY_MS : 0
-  let refusedAt: number | null = null
+  let refusal: { readonly reason: string; readonly finalAt: number } | null = null
   for (let round = 0; ; round++) {
     const answers = await Promise.all(urls.map(url => askToJoin(addressOf(url), request, ASK_MS, peerTls)))
     const told = answers.find(answer => answer.kind === 'member')
     if (told !== undefined) return told
     const refused = answers.find(answer => answer.kind === 'refused')
-    if (refused !== undefined) {
-      refusedAt ??= performance.now()
-      if (performance.now() - refusedAt >= retryMs) throw new StartError(refused.reason)
-    }
+    if (refused !== undefined) refusal ??= { reason: refused.reason, finalAt: performance.now() + retryMs }
+    if (refusal !== null && performance.now() >= refusal.finalAt) throw new StartError(refusal.reason)
     // A refusal proves that the cluster exists, so this server must not start as a founder.
-    if (refusedAt === null && performance.now() > until) return null
+    if (refusal === null && performance.now() > until) return null
     if (round % ROUNDS_PER_LINE === 0)
       logger.info({ asked: urls.length }, 'waiting for a member of the cluster to answer')
     await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
