@@ -83,6 +83,8 @@ export interface PrepareCommand {
   readonly after: Revision
   /** The coordinator prepares nothing below this sequence any more: a copy that comes late is refused. */
   readonly endedBelow: number
+  /** Set by the leader that proposes it: keys that it only reads may be locked by other readers too. */
+  readonly shared?: true
 }
 
 /** Replicated, so that every replica refuses the same commands. */
@@ -153,6 +155,7 @@ const KINDS = {
   forget: 53,
   /** A `decide` with an answer behind the outcome. */
   decideWithAnswer: 54,
+  prepareShared: 55,
   nextLevel: 250,
 } as const
 export const COMMAND_KINDS = kindTable(KINDS, {
@@ -177,6 +180,7 @@ export const COMMAND_KINDS = kindTable(KINDS, {
   end: 1,
   forget: 1,
   decideWithAnswer: 1,
+  prepareShared: 9,
   nextLevel: NEXT_LEVEL,
 })
 const levelOfKind = levelFinder(COMMAND_KINDS)
@@ -268,6 +272,7 @@ export function encodeShardCommand(command: ShardCommand, header: CommandHeader 
 function kindOf(command: ShardCommand): number {
   if (command.kind === 'decide' && command.answer !== undefined) return KINDS.decideWithAnswer
   if (command.kind === 'sessionOpen' && command.lendable === true) return KINDS.sessionOpenLendable
+  if (command.kind === 'prepare' && command.shared === true) return KINDS.prepareShared
   return KINDS[command.kind]
 }
 
@@ -304,7 +309,8 @@ export function publishedBy(bytes: Uint8Array): Index | null {
 export const splitsShard = (bytes: Uint8Array): boolean =>
   bytes[1] === KINDS.split || bytes[1] === KINDS.freeze
 
-export const isPrepare = (bytes: Uint8Array): boolean => bytes[1] === KINDS.prepare
+export const isPrepare = (bytes: Uint8Array): boolean =>
+  bytes[1] === KINDS.prepare || bytes[1] === KINDS.prepareShared
 
 /** Whether the command may change or gain keys, and so needs a revision. Looks at no more than it must. */
 export const takesRevision = (bytes: Uint8Array): boolean =>
@@ -335,13 +341,13 @@ const withStamp = ({ authRevision, session, writable }: CommandHeader, stamp: Re
   writable === undefined ? { authRevision, session, stamp } : { authRevision, session, writable, stamp }
 
 /** A prepare as its leader proposes it: the transaction's revision will be above `after`. */
-export function prepareAbove(bytes: Uint8Array, after: Revision): Uint8Array {
+export function prepareAbove(bytes: Uint8Array, after: Revision, shared = false): Uint8Array {
   const input = new ByteReader(bytes)
   const { kind, header } = readStart(input)
   if (kind !== KINDS.prepare) return bytes
   // What the coordinator wrote in its place.
   input.varint()
-  const out = new ByteWriter().u8(COMMAND_FORMAT).u8(kind)
+  const out = new ByteWriter().u8(COMMAND_FORMAT).u8(shared ? KINDS.prepareShared : kind)
   writeHeader(out, header)
   return out
     .varint(after)
@@ -440,6 +446,10 @@ function readBody(kind: number, input: ByteReader): ShardCommand {
     case KINDS.prepare: {
       const after = input.varint()
       return { kind: 'prepare', after, endedBelow: input.varint(), prepare: readPrepare(input) }
+    }
+    case KINDS.prepareShared: {
+      const after = input.varint()
+      return { kind: 'prepare', shared: true, after, endedBelow: input.varint(), prepare: readPrepare(input) }
     }
     case KINDS.decide:
       return { kind: 'decide', id: readId(input), outcome: readOutcome(input) }

@@ -136,6 +136,15 @@ const COMMANDS: Record<string, ShardCommand> = {
       work: encodeWork({ kind: 'op', op: { kind: 'delete', range: ALL_KEYS, prevKv: false } }),
     },
   },
+  'command.prepare.shared': {
+    ...PREPARE,
+    shared: true,
+    prepare: {
+      ...PREPARE.prepare,
+      locks: [pointRange(utf8('k'))],
+      work: encodeWork({ kind: 'op', op: put }),
+    },
+  },
   'command.prepare.attach': {
     ...PREPARE,
     prepare: {

@@ -24,14 +24,9 @@ import { driveOracle } from './revisions/oracle.js'
 import { isFrozen } from './state/groupMachine.js'
 import { nodeOfReplica } from './state/membership.js'
 import { note, type Group, type Turn } from './state/state.js'
-import {
-  diesBehindWaiting,
-  firstInLine,
-  lockWaitsOver,
-  mayBeProposed,
-  waitForLocks,
-} from './transactions/lockOrder.js'
+import { diesBehindWaiting, lockWaitsOver, mayBeProposed, waitForLocks } from './transactions/lockOrder.js'
 import { prepareForLog } from './transactions/proposing.js'
+import { NO_WAITING_WRITES, waitingWrites } from './transactions/waitingWrites.js'
 
 /**
  * What comes out of raft: `collectReady` takes everything a group wants and acts on it, `settleGroup` does so
@@ -96,7 +91,7 @@ function leadershipChanged(turn: Turn, group: Group): void {
 /** One append for everything that clients asked of this group in this turn. */
 function proposeCalls(turn: Turn, group: Group): void {
   if (group.raft === null) return
-  lockWaitsOver(group)
+  lockWaitsOver(turn.state, group)
   if (group.proposing.length === 0) return
   const calls: Call[] = []
   const items: { kind: 'normal'; data: Uint8Array }[] = []
@@ -133,11 +128,11 @@ function takeProposing(turn: Turn, group: Group): Call[] {
   group.proposing = []
   const ready: Call[] = []
   const hasTransaction = proposing.some(({ request }) => request.kind === 'transaction')
-  const first = hasTransaction ? firstInLine(group) : []
+  const writes = hasTransaction ? waitingWrites(group) : NO_WAITING_WRITES
   for (const call of hasTransaction ? stampedFirst(proposing) : proposing) {
     if (call.done) stampUnused(group, call)
-    else if (call.request.kind === 'transaction' && diesBehindWaiting(turn, group, call)) continue
-    else if (call.request.kind === 'transaction' && !mayBeProposed(group, call.request, first))
+    else if (call.request.kind === 'transaction' && diesBehindWaiting(turn, group, call, writes)) continue
+    else if (call.request.kind === 'transaction' && !mayBeProposed(group, call.request, writes))
       waitForLocks(turn, group, call)
     else if (group.revisions !== null && call.stamp === null && takesRevision(commandOf(call.request)))
       queueForRevision(turn, group, call)
@@ -165,7 +160,7 @@ function turnAway(turn: Turn, group: Group, call: Call): void {
 
 function entryOf({ state }: Turn, group: Group, call: Call): Uint8Array {
   const { request } = call
-  if (request.kind === 'transaction') return prepareForLog(group, request.command)
+  if (request.kind === 'transaction') return prepareForLog(state, group, request.command)
   const command = commandOf(request, request.kind === 'sessionOpen' && mayLend(state))
   // A shard's last revision says nothing of the others: this one is known to be handed out.
   if (request.kind === 'compact' && request.resolved === true) return stamped(command, request.revision)

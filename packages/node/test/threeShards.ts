@@ -40,7 +40,7 @@ export const write = (op: Op): ClientRequest => ({
   command: encodeShardCommand({ kind: 'write', op }),
 })
 
-const putOp = (key: string): Op => ({
+export const putOp = (key: string): Op => ({
   kind: 'put',
   key: utf8(key),
   value: utf8('1'),

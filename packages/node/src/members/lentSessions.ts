@@ -1,7 +1,7 @@
-import { levelInUse } from '../state/membership.js'
+import { levelInUse, mayUse } from '../state/membership.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { LENDS_FROM_LEVEL } from '../transactions/lending.js'
-import { isOutdated, mayUse } from './levels.js'
+import { isOutdated } from './levels.js'
 
 /**
  * Whether a session that is opened now can be lent. A single shard has nobody to lend to, and leaves the level as it is: an older

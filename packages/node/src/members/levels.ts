@@ -21,7 +21,7 @@ import {
 import { failCall, type Call } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
 import { proposeOwn } from '../calls/ownCommands.js'
-import { leads, levelInUse, metaOf } from '../state/membership.js'
+import { leads, levelInUse, mayUse, metaOf } from '../state/membership.js'
 import { note, sendTo, type NodeState, type Turn } from '../state/state.js'
 import type { Peer } from './identity.js'
 
@@ -72,16 +72,6 @@ export const levelOf = ({ options }: NodeState): Level => options.level ?? LEVEL
 /** What a release must know to open the data directory of every member, as far as is known here. */
 export const highestLevelOf = (state: NodeState): Level =>
   Math.max(levelInUse(state), state.levels.kept, ...[...state.peers.values()].map(({ kept }) => kept))
-
-/**
- * Whether kinds and formats of `level` may be used now. Where not, the cluster is asked to get there: whoever asks does
- * it the old way for now, or asks again.
- */
-export function mayUse(state: NodeState, level: Level): boolean {
-  if (levelInUse(state) >= level) return true
-  state.levels.wanted = Math.max(state.levels.wanted, level)
-  return false
-}
 
 /** The rule holds for everything that is proposed, whoever forgot to ask. */
 export function mayBeInLog(state: NodeState, group: GroupId, command: Uint8Array): boolean {

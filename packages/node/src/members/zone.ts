@@ -1,8 +1,7 @@
 import { zoneOf } from '@kvorum/placement'
 import { proposeMeta } from '../calls/metaProposals.js'
-import { leaderNode } from '../state/membership.js'
+import { leaderNode, mayUse } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
-import { mayUse } from './levels.js'
 
 /** The level that brought zones. */
 const ZONES_FROM_LEVEL = 6

@@ -38,6 +38,16 @@ export function isAbsorbed(state: NodeState, id: Group['id']): boolean {
 /** What all members know, as far as this node has applied it: it may be used. */
 export const levelInUse = (state: NodeState): Level => metaOf(state)?.level ?? FIRST_LEVEL
 
+/**
+ * Whether kinds and formats of `level` may be used now. Where not, the cluster is asked to get there: whoever asks does
+ * it the old way for now, or asks again.
+ */
+export function mayUse(state: NodeState, level: Level): boolean {
+  if (levelInUse(state) >= level) return true
+  state.levels.wanted = Math.max(state.levels.wanted, level)
+  return false
+}
+
 /** A barrier on the meta group that a leader of `term` asked for has been passed. */
 export function membersKnown(state: NodeState, id: Group['id'], term: number): void {
   const group = state.groups.get(id)

@@ -24,6 +24,7 @@ import { chooseBranches, hasDuplicateKey, refusalOf } from '@kvorum/machine'
 import {
   beginTransaction,
   endArrived,
+  footprintOf,
   giveUp,
   recordArrived,
   revisionArrived,
@@ -34,10 +35,11 @@ import {
 import { answerCall, failCall, finishCall, type Call } from '../calls/calls.js'
 import { oracleTerm } from '../state/headers.js'
 import type { NodeState, Turn } from '../state/state.js'
+import { admit, dismiss, takeAge, waitsForOlder } from './admission.js'
 import { answerToKeep, asksForData, isKept, replyTo } from './answers.js'
 import { ask, askShard, dueOfStep, endedIn } from './asking.js'
 import { mayGoOn } from './revoking.js'
-import { sharesOf } from './shares.js'
+import { sharesOf, type Share } from './shares.js'
 import type { ClientTransaction, Running, RunningPart, Task } from './state.js'
 
 /**
@@ -64,16 +66,18 @@ export function coordinate(turn: Turn, call: Call): void {
   begin(turn, call, { kind: 'op', op: command.op, session: commandHeader(request.command).session })
 }
 
-export const begin = (turn: Turn, call: Call, task: Task): void => {
-  tryOnce(turn, { call, task, age: null, tries: 0 })
+export function begin(turn: Turn, call: Call, task: Task): void {
+  const age = takeAge(turn.state)
+  const footprint = task.kind === 'op' ? footprintOf(task.op) : null
+  tryOnce(turn, { call, task, age, footprint, tries: 0, isAdmitted: false, waiters: [] })
 }
 
-/** The client's call ends, or a try of it is under way afterwards. */
+/** Afterwards the client's call has ended, is waiting, or has a try under way. */
 function tryOnce(turn: Turn, work: ClientTransaction): void {
   const { state } = turn
   const { transactions: duty } = state
   const { call, task } = work
-  if (call.done || !mayGoOn(turn, call, task)) return
+  if (call.done || !mayGoOn(turn, call, task) || waitsForOlder(state, work)) return
   if (duty.running.length >= LIMITS.transactionsMax) {
     failCall(turn, call, 'tooManyRequests')
     return
@@ -88,12 +92,23 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
   if (shares.length < 2) {
     // The shards of an earlier map, or of none: it goes its plain way.
     turn.routing.push(call)
+    makeWay(turn, work)
     return
   }
+  admit(duty, work)
+  startTry(turn, work, shares)
+}
+
+/** Those that waited for it go on. */
+function makeWay(turn: Turn, work: ClientTransaction): void {
+  for (const waiter of dismiss(turn.state.transactions, work)) tryOnce(turn, waiter)
+}
+
+function startTry(turn: Turn, work: ClientTransaction, shares: readonly Share[]): void {
+  const { transactions: duty } = turn.state
   const id = { coordinator: duty.coordinator, sequence: duty.nextSequence++ }
-  work.age ??= { since: state.seen.revision, coordinator: id.coordinator, sequence: id.sequence }
   work.tries++
-  const { age } = work
+  const { age, call } = work
   const participants = shares.map(({ group }) => group)
   const [primary] = participants
   const endedBelow = (duty.running[0]?.coordinator.id ?? id).sequence
@@ -151,6 +166,8 @@ function advance(
   running.coordinator = step.coordinator
   carryOut(turn, running, step.orders)
   if (running.coordinator.phase.kind === 'over') dropped(turn, running)
+  // After the ends were sent, so that the next prepares find the keys free. A refused try may be waiting for a shard that is down.
+  if (running.work.call.done || running.refused !== null) makeWay(turn, running.work)
 }
 
 function carryOut(turn: Turn, running: Running, orders: readonly CoordinatorOrder[]): void {
@@ -386,7 +403,7 @@ export function after(turn: Turn, ms: Millis, run: (turn: Turn) => void): void {
 /** What waited long enough goes on, and what nobody waits for any more is given up while it can be. */
 export function driveTransactions(turn: Turn): void {
   const { transactions: duty } = turn.state
-  if (duty.waiting.length === 0 && duty.running.length === 0) return
+  if (duty.waiting.length + duty.running.length + duty.admitted.length === 0) return
   if (duty.waiting.some(({ due }) => due <= turn.now)) {
     const due = duty.waiting.filter(item => item.due <= turn.now)
     duty.waiting = duty.waiting.filter(item => item.due > turn.now)
@@ -394,6 +411,7 @@ export function driveTransactions(turn: Turn): void {
   }
   for (const running of duty.running)
     if (!running.answered && running.work.call.done) refused(turn, running, refuse('canceled').error)
+  for (const work of duty.admitted.filter(({ call }) => call.done)) makeWay(turn, work)
 }
 
 export const nextTransactionDue = ({ transactions }: NodeState): Millis =>

@@ -135,7 +135,7 @@ function remembering(
 function prepareEntry(
   machine: GroupMachine,
   { index, data }: Entry,
-  { prepare, after, endedBelow }: PrepareCommand,
+  { prepare, after, endedBelow, shared }: PrepareCommand,
   attached: readonly KeyRange[],
 ): TransactionEntry | WaitsForLocks {
   const { shard } = machine
@@ -156,7 +156,7 @@ function prepareEntry(
     return refusing(judged)
   }
   const own = asHeldHere(prepare, work, attached, claimed)
-  const { state, vote } = applyPrepare(known, ownPrepare(own), after, shard.range)
+  const { state, vote } = applyPrepare(known, ownPrepare(own), after, shard.range, shared)
   if (vote.kind === 'wait') return { wait: vote.behind }
   if (vote.kind !== 'prepared') return remembering(machine, known, note({ kind: 'voted', vote }))
   if (state !== known && isFull(state, shard.revisions.length + own.work.length))

@@ -19,6 +19,7 @@ import { failCall, type Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { levelInUse, metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
+import { takeAge } from './admission.js'
 import { ask } from './asking.js'
 import { answerAsKept, authorityOf } from './coordinate.js'
 import { goOnLater } from './lending.js'
@@ -75,7 +76,7 @@ function questionFor(state: NodeState, call: Call, tag: SessionTag, locks: reado
   const work = encodeWork({ kind: 'op', op: NOTHING, session: { tag, lease: NO_LEASE } })
   const prepare = {
     id,
-    age: { since: state.seen.revision, ...id },
+    age: takeAge(state),
     primary: home,
     participants: [home],
     locks,

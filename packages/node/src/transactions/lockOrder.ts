@@ -2,22 +2,16 @@ import {
   decodeShardCommand,
   encodeReply,
   type ClientRequest,
-  type KeyRange,
   type TransactionId,
   type TransactionPrepare,
 } from '@kvorum/model'
-import {
-  compareAges,
-  isPrepared,
-  locksOn,
-  overlapAny,
-  sameTransaction,
-  type QueuedWrite,
-} from '@kvorum/placement'
+import { compareAges, isPrepared, overlapAny } from '@kvorum/placement'
 import { answerCall, type Call } from '../calls/calls.js'
 import { awaitLeader } from '../calls/stages.js'
 import { oracleTerm } from '../state/headers.js'
-import type { Group, Turn } from '../state/state.js'
+import type { Group, NodeState, Turn } from '../state/state.js'
+import { mustGiveWay, reservationOf, type Reservation } from './reservations.js'
+import type { WaitingWrites } from './waitingWrites.js'
 
 /**
  * Who goes on, and in which order, when the locks of a transaction are gone. A prepare is in the log a round trip earlier
@@ -25,15 +19,13 @@ import type { Group, Turn } from '../state/state.js'
  * it goes first, and prepares with locks in its way wait until it is applied; among themselves the oldest comes first.
  *
  * They wait only for a put that waits for nobody itself: not for one behind a transaction that may be waiting in another
- * shard, for it might wait for the prepare. Behind that one they are refused or wait by age, when they are applied.
- *
- * Nobody passes an older prepare that waits: it would find the locks of the next younger one whenever its turn comes, and
- * those that it has in other shards would stop everybody meanwhile.
+ * shard, for it might wait for the prepare. Such a put has a reservation instead, and so has a prepare that waits: younger
+ * prepares in their way die, as if the locks were taken already.
  */
 export interface LockWait {
   readonly call: Call
-  /** What it waits with; null: a command that takes no locks. */
-  readonly prepare: TransactionPrepare | null
+  /** Null: a command that takes no locks. */
+  readonly reservation: Reservation | null
   /** Not proposed again before these are over. */
   readonly behind: readonly TransactionId[]
 }
@@ -45,19 +37,24 @@ export function waitForLocks(
   call: Call,
   behind: readonly TransactionId[] = [],
 ): void {
+  const prepare = prepareIn(call.request)
   if (group.revisions === null) awaitLeader(turn, group, call)
-  else group.lockWaits.push({ call, prepare: prepareIn(call.request), behind })
+  else group.lockWaits.push({ call, reservation: prepare && reservationOf(prepare), behind })
 }
 
-/** A prepare that comes later than an older one that waits for some of the same keys: it gives up, as if that one had them. */
-export function diesBehindWaiting(turn: Turn, group: Group, call: Call): boolean {
-  const waiting = group.lockWaits.filter(wait => !wait.call.done)
-  const prepare = waiting.length === 0 ? null : prepareIn(call.request)
+/** Answers a prepare that is in the way of a command that already waits. */
+export function diesBehindWaiting(
+  turn: Turn,
+  group: Group,
+  call: Call,
+  { reservations }: WaitingWrites,
+): boolean {
+  const prepare = group.lockWaits.length + reservations.length === 0 ? null : prepareIn(call.request)
   if (prepare === null) return false
-  const dies = waiting.some(
-    ({ prepare: other }) =>
-      other !== null && compareAges(other.age, prepare.age) < 0 && overlapAny(other.locks, prepare.locks),
-  )
+  const stops = (reservation: Reservation | null): boolean =>
+    reservation !== null && mustGiveWay(turn.state, group, prepare, reservation)
+  const dies =
+    reservations.some(stops) || group.lockWaits.some(wait => !wait.call.done && stops(wait.reservation))
   if (dies) answerCall(turn, call, { revision: 0, term: oracleTerm(turn.state) }, DIES)
   return dies
 }
@@ -65,19 +62,25 @@ export function diesBehindWaiting(turn: Turn, group: Group, call: Call): boolean
 const DIES = encodeReply({ kind: 'voted', vote: { kind: 'die' } })
 
 /** Those whose locks are gone are proposed again, before what has come since. */
-export function lockWaitsOver(group: Group): void {
+export function lockWaitsOver(state: NodeState, group: Group): void {
   if (group.lockWaits.length === 0 || group.revisions?.open !== true) return
-  const { transactions } = group.machine.revisions
   const waiting: LockWait[] = []
   const over: Call[] = []
   for (const wait of group.lockWaits) {
-    const { call, behind } = wait
-    if (call.done) continue
-    if (behind.some(id => isPrepared(transactions, id))) waiting.push(wait)
-    else over.push(call)
+    if (wait.call.done) continue
+    if (isBlocked(state, group, wait)) waiting.push(wait)
+    else over.push(wait.call)
   }
   group.lockWaits = waiting
   group.proposing = [...oldestFirst(over), ...group.proposing]
+}
+
+/** Also by younger ones that got in while its entry was on the way. Each new entry would let in more of them. */
+function isBlocked(state: NodeState, group: Group, { behind, reservation }: LockWait): boolean {
+  const { transactions } = group.machine.revisions
+  if (behind.some(id => isPrepared(transactions, id))) return true
+  if (behind.length === 0 || reservation === null) return false
+  return transactions.prepared.some(holder => mustGiveWay(state, group, holder, reservation))
 }
 
 /** Ends before them all. */
@@ -107,26 +110,8 @@ export function endProposed({ stamping, machine }: Group, id: TransactionId): vo
     stamping.ending = stamping.ending.filter(other => isPrepared(transactions, other))
 }
 
-/** What is read and written by puts that have waited for locks, and wait for nobody any more. */
-export function firstInLine({ revisions, stamping, machine }: Group): readonly KeyRange[] {
-  if (revisions === null) return []
-  const { transactions } = machine.revisions
-  const isEnding = (id: TransactionId): boolean => stamping.ending.some(other => sameTransaction(other, id))
-  const isNext = ({ ranges, behind = [] }: QueuedWrite): boolean =>
-    locksOn(transactions, ranges).every(({ id }) => isEnding(id)) &&
-    behind.every(id => isEnding(id) || !isPrepared(transactions, id))
-  const hasWaited = ({ write }: Pick<QueuedWrite, 'write'>): boolean => {
-    const call = stamping.writes.get(write)
-    return call !== undefined && call.metLock && !call.done
-  }
-  const onTheirWay = [...revisions.asks.flatMap(({ writes }) => writes), ...revisions.pending]
-  return [...onTheirWay.filter(hasWaited), ...revisions.queued.filter(hasWaited).filter(isNext)].flatMap(
-    ({ ranges }) => ranges,
-  )
-}
-
 /** Whether the leader is ready for a command of a transaction, and no put comes first. */
-export function mayBeProposed(group: Group, request: ClientRequest, first: readonly KeyRange[]): boolean {
+export function mayBeProposed(group: Group, request: ClientRequest, { first }: WaitingWrites): boolean {
   if (group.revisions?.open !== true) return false
   return first.length === 0 || !overlapAny(prepareIn(request)?.locks ?? [], first)
 }

@@ -15,8 +15,9 @@ import type {
   SessionTag,
   Term,
   TransactionAge,
+  TransactionId,
 } from '@kvorum/model'
-import type { Coordinator } from '@kvorum/placement'
+import type { Coordinator, Footprint } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import type { Turn } from '../state/state.js'
 
@@ -24,12 +25,18 @@ import type { Turn } from '../state/state.js'
 export interface TransactionDuty {
   readonly coordinator: Incarnation
   nextSequence: number
+  /** Counts transactions as they arrive, where `nextSequence` counts their tries. */
+  nextAge: number
   /** Tries that are not over, oldest first. Not a Map, which would keep finished ones alive (see IdMap). */
   readonly running: Running[]
+  /** Transactions that younger ones with the same keys wait for; see admission.ts. */
+  readonly admitted: ClientTransaction[]
   /** Writes that wait until their shard has the session, by both. */
   readonly borrowing: Map<string, Call[]>
   /** Writes to which their session's home has no answer, with the shape that their shard had then; see homeAnswers.ts. */
   readonly newToHome: WeakMap<Call, string>
+  /** Requests for the keys of a lease, with the transactions that they wait for; see leases/timeToLive.ts. */
+  readonly awaitedLocks: WeakMap<Call, readonly TransactionId[]>
   /** To be done again, after a while. */
   waiting: readonly { readonly due: Millis; readonly run: (turn: Turn) => void }[]
 }
@@ -38,9 +45,14 @@ export interface TransactionDuty {
 export interface ClientTransaction {
   readonly call: Call
   readonly task: Task
-  /** Of the first try; null before it. */
-  age: TransactionAge | null
+  /** The same for all its tries. */
+  readonly age: TransactionAge
+  /** Null: the task names no keys. */
+  readonly footprint: Footprint | null
   tries: number
+  isAdmitted: boolean
+  /** Younger transactions that wait for it. */
+  readonly waiters: ClientTransaction[]
 }
 
 export type Task =
@@ -90,8 +102,11 @@ export interface RunningPart {
 export const createTransactionDuty = (coordinator: Incarnation, first: number): TransactionDuty => ({
   coordinator,
   nextSequence: first,
+  nextAge: first,
   running: [],
+  admitted: [],
   borrowing: new Map(),
   newToHome: new WeakMap(),
+  awaitedLocks: new WeakMap(),
   waiting: [],
 })

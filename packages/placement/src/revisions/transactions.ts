@@ -14,6 +14,7 @@ import {
   type TransactionOutcome,
   type TransactionPrepare,
 } from '@kvorum/model'
+import { worksConflict } from './footprint.js'
 import { keyBitsOf, toPrepared, type Prepared } from './prepared.js'
 import { withLast } from './withLast.js'
 
@@ -138,12 +139,15 @@ export type Vote =
  * (wait-die): only older ones wait for younger ones, so no two wait for each other. A prepare that was routed before a
  * split and is applied behind it would hold less than it says: keys of the right half would stay free. And a second copy
  * there would be judged by what the left half knows, and be taken for the vote of both.
+ *
+ * `shared`: it may hold a key together with transactions that, like itself, only read it.
  */
 export function applyPrepare(
   state: Transactions,
   prepare: TransactionPrepare,
   after: Revision,
   range: KeyRange,
+  shared = false,
 ): { readonly state: Transactions; readonly vote: Vote } {
   const { id, age, locks } = prepare
   if (hasEnded(state, id)) return { state, vote: { kind: 'over' } }
@@ -156,7 +160,7 @@ export function applyPrepare(
   const sameWrite = tag === null ? [] : locksOnSequence(state, tag)
   const holders = state.prepared.filter(
     other =>
-      holdsAny(other, locks, keyBits) ||
+      (holdsAny(other, locks, keyBits) && (!shared || worksConflict(other.work, own.work))) ||
       leasesConflict(other.leaseLocks, leaseLocks) ||
       sameWrite.includes(other),
   )

@@ -7,6 +7,8 @@ export interface Configuration {
   readonly writes: readonly PlannedWrite[]
   readonly reads: readonly PlannedRead[]
   readonly transactions: readonly PlannedTransaction[]
+  /** Transactions share the locks of keys that they only compare. Only for plain ones, and the end of the lease. */
+  readonly sharedLocks: boolean
   /** Attached to the lease from the beginning, and its home knows. */
   readonly attached: readonly Key[]
   /** One watcher of everything, on a node that leads nothing. */
@@ -147,6 +149,7 @@ const NOTHING: Omit<Configuration, 'name'> = {
   writes: [],
   reads: [],
   transactions: [],
+  sharedLocks: false,
   attached: [],
   watch: false,
   watchByLog: false,

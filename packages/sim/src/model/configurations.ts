@@ -12,6 +12,7 @@ import {
   split,
   transaction,
 } from './plans.js'
+import { SHARED_LOCK_CONFIGURATIONS } from './sharedLockConfigurations.js'
 
 const BOTH = transaction(['a', 'x'])
 
@@ -104,6 +105,7 @@ export const CLOSED: readonly Configuration[] = [
     endCopies: 2,
     mustFinish: true,
   }),
+  ...SHARED_LOCK_CONFIGURATIONS,
   configuration('two transactions', { transactions: [BOTH, BOTH], mustFinish: true }),
   configuration('a write, a split, a watcher', { writes: ['c'], watch: true, splits: [split('b')] }),
   configuration('a transaction, a split while it is prepared, a watcher', {

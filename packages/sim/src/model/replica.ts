@@ -89,6 +89,7 @@ export interface PrepareEntry {
   readonly prepare: TransactionPrepare
   readonly after: Revision
   readonly endedBelow: number
+  readonly shared: boolean
 }
 
 /** decide: in the primary's log. end: in another participant's. */
@@ -158,7 +159,7 @@ export function applyEntry(
     case 'write':
       return applyWrite(rules, breach, replica, entry)
     case 'prepare': {
-      const { prepare, after, endedBelow } = entry
+      const { prepare, after, endedBelow, shared } = entry
       const { coordinator } = prepare.id
       const { transactions: before } = replica
       const known = before.ended.find(other => other.coordinator === coordinator)?.below ?? 0
@@ -168,7 +169,7 @@ export function applyEntry(
       const refused = { ...replica, transactions: acknowledged }
       if (held === 'moved') return { replica: refused, applied: { kind: 'vote', vote: { kind: 'moved' } } }
       if ('kind' in held) return { replica: refused, applied: held }
-      const { state, vote } = locked(rules, breach, replica, acknowledged, held, after)
+      const { state, vote } = locked(rules, breach, replica, acknowledged, held, after, shared)
       if (vote.kind === 'wait') return { replica, applied: { kind: 'vote', vote } }
       return { replica: { ...replica, transactions: state }, applied: { kind: 'vote', vote } }
     }
@@ -285,9 +286,10 @@ function locked(
   known: Transactions,
   prepare: TransactionPrepare,
   after: Revision,
+  shared: boolean,
 ): ReturnType<Rules['applyPrepare']> {
   if (breach !== 'leaseLockedAtHomeOnly' || home !== null)
-    return rules.applyPrepare(known, prepare, after, range)
+    return rules.applyPrepare(known, prepare, after, range, shared)
   const { state, vote } = rules.applyPrepare(known, { ...prepare, work: EMPTY }, after, range)
   const prepared = state.prepared.map(held =>
     rules.sameTransaction(held.id, prepare.id) ? { ...held, work: prepare.work } : held,
@@ -304,7 +306,7 @@ export function wouldWait(
 ): boolean {
   const held = heldHere(rules, breach, replica, replica.transactions, prepare)
   if (held === 'moved' || 'kind' in held) return false
-  return locked(rules, breach, replica, replica.transactions, held, 0).vote.kind === 'wait'
+  return locked(rules, breach, replica, replica.transactions, held, 0, false).vote.kind === 'wait'
 }
 
 function end(ended: Ended, breach: Breach | null, replica: Replica, { kind, writes }: End): AppliedEntry {

@@ -1,10 +1,12 @@
 import {
+  encodeWork,
   incarnation,
   intersectRanges,
   isEmptyRange,
   rangesOverlap,
   type GroupId,
   type KeyRange,
+  type Op,
   type TransactionId,
   type TransactionOutcome,
 } from '@kvorum/model'
@@ -231,7 +233,8 @@ function begin(context: Context, world: World, t: number): World {
       work === 'endLease'
         ? places.map(place => intersectRanges(place, range)).filter(place => !isEmptyRange(place))
         : KEYS.filter(key => locked.includes(key) && ownerOf(world, key) === s).map(key => POINTS[key])
-    const bytes = workOf(work, s === HOME, places)
+    const bytes =
+      plan.sharedLocks && work === 'op' ? workWithKeys(writes, compares) : workOf(work, s === HOME, places)
     const prepare = { id, age, primary: groups[0]!, participants: groups, locks, work: bytes }
     return { group: groups[k]!, prepare }
   })
@@ -245,6 +248,17 @@ function begin(context: Context, world: World, t: number): World {
   }
   const begun = carryOut(context, setOp(world, t, op), t, orders)
   return plan.breach === 'revisionBeforeVotes' ? (askRevision(context, begun, t) ?? begun) : begun
+}
+
+/** The rules look into the work to tell readers from writers. */
+function workWithKeys(writes: readonly Key[], compares: readonly Key[]): Uint8Array {
+  const op: Op = {
+    kind: 'txn',
+    compares: compares.map(key => ({ range: POINTS[key], target: 'mod', result: 'equal', operand: 0 })),
+    success: writes.map(key => ({ kind: 'delete', range: POINTS[key], prevKv: false })),
+    failure: [],
+  }
+  return encodeWork({ kind: 'op', op })
 }
 
 /** Of other shards, those that get keys. */
@@ -299,6 +313,7 @@ function deliverSteps(context: Context, world: World, t: number, m: number, emit
             prepare,
             after,
             endedBelow: op.endedBelow,
+            shared: plan.sharedLocks,
           })
           if (plan.breach !== 'voteBeforeApply') return proposed
           return tellCoordinator(context, proposed, t, (_, coordinator) =>

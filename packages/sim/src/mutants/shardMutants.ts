@@ -415,5 +415,16 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     seeds: [4],
     breaks: BY_ITSELF,
   },
+  {
+    id: 'M96',
+    title: 'a transaction that reads a key shares its lock with one that writes it',
+    file: `${RULES}/footprint.js`,
+    text: 'overlap(a.written, b.touched)',
+    replacement: 'false',
+    profile: 'fences',
+    draw: 13,
+    seeds: [1],
+    breaks: 'I27',
+  },
   ...MERGE_MUTANTS,
 ]

@@ -2,6 +2,7 @@ import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
 import { withFewReplicas } from './fewReplicas.js'
+import { withFences } from './fences.js'
 import { withHotShards } from './hotShards.js'
 import {
   withBrokenClocks,
@@ -82,6 +83,8 @@ export type ProfileName =
   | 'crowds'
   | 'hotShards'
   | 'laggards'
+  /** Many transactions across shards read the same few keys, which others write. */
+  | 'fences'
   | 'fewReplicas'
   | 'stalls'
   | 'overload'
@@ -365,6 +368,8 @@ export function applyProfile(
       return sharded(withHotShards, ['shards', 'moves', 'moves', 'shardClocks'])
     case 'laggards':
       return sharded(withLaggards, ['shards'])
+    case 'fences':
+      return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'pairMerges':
@@ -562,4 +567,5 @@ export const PROFILES: readonly ProfileName[] = [
   'crowds',
   'hotShards',
   'laggards',
+  'fences',
 ]

@@ -158,6 +158,8 @@ export interface WorkloadOptions {
   readonly compactEvery: Micros
   /** At the newest revision of all groups; else at any that the first group still has. */
   readonly compactsNewest?: boolean
+  /** Most requests are writes that compare a key in another shard. */
+  readonly fences?: boolean
   /** At every member one client for each kind of request measures how long it goes without an answer. */
   readonly probes: boolean
   /** Nothing breaks in this run, so every request of those clients has to succeed. They hardly pause. */

@@ -139,7 +139,7 @@ export class TransactionTruth {
     const { range, leases, sessions, isOutdated = false, isWithoutRoom = false } = owner
     switch (command.kind) {
       case 'prepare': {
-        const { prepare, after, endedBelow } = command
+        const { prepare, after, endedBelow, shared } = command
         const work = decodeWork(prepare.work)
         const known = acknowledgeEnds(this.#state, prepare.id.coordinator, endedBelow)
         if (work.kind === 'revoke' && !hasEnded(known, prepare.id)) {
@@ -160,7 +160,7 @@ export class TransactionTruth {
           if (!isOutdated) this.#state = known
           return NOTHING
         }
-        const { state, vote } = applyPrepare(known, lockedBy(own ?? prepare, truth), after, range)
+        const { state, vote } = applyPrepare(known, lockedBy(own ?? prepare, truth), after, range, shared)
         if (vote.kind === 'prepared' && (isOutdated || isWithoutRoom)) return NOTHING
         // An entry that has to wait has no effect, not even by what it says of earlier transactions.
         if (vote.kind !== 'wait') this.#state = state

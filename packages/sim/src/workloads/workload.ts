@@ -20,6 +20,7 @@ import { keyPrefix } from '../plan/plan.js'
 import type { WorkloadKind } from '../plan/swarm.js'
 import { BankWorkload } from './bankWorkload.js'
 import { Client, SEND_AGAIN_AFTER_MAX, SENDINGS_MAX, type Outcome } from './client.js'
+import { fencedWrite } from './fencedWrites.js'
 import { keepAlive } from './keepAlive.js'
 import { del, get, modIs, put, range } from './requests.js'
 import { SessionWorkload } from './sessionWorkload.js'
@@ -79,6 +80,17 @@ export class Workload {
     this.busy++
     const { random } = client
     const { oracle } = this.#cluster.plan.swarm.cluster
+    const { areas, plan } = this.#cluster
+    if (plan.swarm.workload.fences === true && areas.length > 1 && random.chance(0.8)) {
+      const request = fencedWrite(
+        this.#cluster,
+        random,
+        this.#value(random),
+        this.#leases.at(-1)?.id ?? NO_LEASE,
+      )
+      this.#ask(client, areas[0]!, request, outcome => this.#done(client, outcome))
+      return
+    }
     if (oracle && random.chance(0.35)) {
       const request = random.chance(0.6) ? this.#writeAcross(random) : this.#across(random)
       this.#ask(client, this.#cluster.areas[0]!, request, outcome => this.#done(client, outcome))

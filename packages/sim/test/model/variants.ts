@@ -13,6 +13,7 @@ import {
 } from '#src/model/plans.js'
 import type { Patch } from './patchedRules.js'
 import { MERGES } from '#src/model/mergeConfigurations.js'
+import { SHARED_LOCKS } from '#src/model/sharedLockConfigurations.js'
 
 /** The protocol with one rule missing: a patch of the built production functions, or a caller that breaks a rule. */
 export interface Variant {
@@ -267,6 +268,30 @@ const TRANSACTIONS: readonly Variant[] = [
       'stamping.js',
       'export const commitProposed = (leader, revision) =>',
       'export const commitProposed = leader => leader; export const raise = (leader, revision) =>',
+    ),
+  ),
+  patched(
+    'a reader joins a writer',
+    SHARED_LOCKS['a reader and a writer'],
+    patch('footprint.js', 'overlap(a.written, b.touched)', 'false'),
+  ),
+  patched(
+    'a writer joins a reader',
+    SHARED_LOCKS['a reader and a writer'],
+    patch('footprint.js', 'overlap(a.touched, b.written)', 'false'),
+  ),
+  patched(
+    'the end of a lease joins a reader',
+    SHARED_LOCKS['a reader, and the lease of its key ends'],
+    patch('footprint.js', 'range: ALL_KEYS', 'range: { ...ALL_KEYS, end: ALL_KEYS.start }'),
+  ),
+  patched(
+    'a write passes two readers',
+    SHARED_LOCKS['two readers and a write'],
+    patch(
+      'transactions.js',
+      'state.prepared.length === 0)\n        return state.prepared;',
+      'state.prepared.length !== 1) return [];',
     ),
   ),
   patched(
