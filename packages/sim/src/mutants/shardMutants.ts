@@ -424,7 +424,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'fences',
     draw: 13,
     seeds: [1],
-    breaks: 'I27',
+    breaks: 'I39',
   },
   ...MERGE_MUTANTS,
 ]

@@ -3,6 +3,7 @@ import type { MemoryEngine } from '@kvorum/storage'
 import type { Random } from '../determinism/random.js'
 import type { Micros } from '../determinism/schedule.js'
 import type { DiskFaults } from '../plan/swarm.js'
+import { withShortPages } from './shortPages.js'
 
 export interface StoreEvents {
   /** Runs it unless the process has ended by then. */
@@ -36,7 +37,8 @@ export class StoreJobs {
       open = this.#views.get(view)
       if (open === undefined) this.#views.set(view, (open = this.#engine.openView()))
     }
-    const answer = this.#engine.fetchSync(need, open)
+    const whole = this.#engine.fetchSync(need, open)
+    const answer = this.#faults().shortPages === true ? withShortPages(need, whole, this.#random) : whole
     const quick = need.scans.length === 0
     const delay = quick ? this.#random.int(1, 100) : this.#random.int(20, 1_000) + this.#slowness()
     this.#events.later(delay, 'fetched', () => this.#events.put({ kind: 'fetched', id, answer }))

@@ -2,6 +2,7 @@ import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
 import { withFewReplicas } from './fewReplicas.js'
+import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
 import { withHotShards } from './hotShards.js'
 import {
@@ -85,6 +86,8 @@ export type ProfileName =
   | 'laggards'
   /** Many transactions across shards read the same few keys, which others write. */
   | 'fences'
+  /** Pages of the state store end early, as those from the scan cache do. */
+  | 'cachedScans'
   | 'fewReplicas'
   | 'stalls'
   | 'overload'
@@ -370,6 +373,8 @@ export function applyProfile(
       return sharded(withLaggards, ['shards'])
     case 'fences':
       return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
+    case 'cachedScans':
+      return sharded(withCachedScans, ['swarm', 'shards', 'merges'])
     case 'pairs':
       return sharded(withPairs, ['shards'])
     case 'pairMerges':
@@ -568,4 +573,5 @@ export const PROFILES: readonly ProfileName[] = [
   'hotShards',
   'laggards',
   'fences',
+  'cachedScans',
 ]

@@ -218,6 +218,8 @@ export interface DiskFaults {
   readonly sectorChance?: number
   /** A scan of the state store takes up to so much longer, and a batch up to ten times that. Absent: neither does. */
   readonly slowScanMax?: Micros
+  /** Pages that may come from the scan cache end early. */
+  readonly shortPages?: boolean
 }
 
 export interface ClockFaults {
