@@ -64,6 +64,12 @@ export function swapRequest(key: Uint8Array, value: Uint8Array): Buffer {
   ])
 }
 
+/** A put on condition that `guard` does not exist. */
+export function fencedRequest(guard: Uint8Array, put: Uint8Array): Buffer {
+  const createIsZero = Buffer.concat([varintField(2, 1), bytesField(3, guard), varintField(5, 0)])
+  return Buffer.concat([bytesField(1, createIsZero), putManyRequest([put])])
+}
+
 export const deleteRangeRequest = (key: Uint8Array, end: Uint8Array): Buffer =>
   Buffer.concat([bytesField(1, key), bytesField(2, end)])
 

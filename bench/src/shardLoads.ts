@@ -1,4 +1,4 @@
-import { METHOD, putManyRequest, putRequest, rangeRequest } from './messages.js'
+import { fencedRequest, METHOD, putManyRequest, putRequest, rangeRequest } from './messages.js'
 import { keyOf, patchDigits, randomIndexes, valueBytes, type KeySpace, type Requests } from './requests.js'
 
 /** Where the keys of one shard are, in a cluster that shardedServer.ts began. */
@@ -42,6 +42,15 @@ export function pairTransactions(pairs: readonly (readonly [KeySpace, KeySpace])
     return { message, digitsAt: [first, digitsIn(message, other, first)] }
   })
   return randomRequests(METHOD.txn, pairs[0]![0].keys, templates, seed)
+}
+
+/** Puts to `space` that all compare the same key, as the writes of a lock's holder do. */
+export function fencedPuts(guard: string, space: KeySpace, seed: number): Requests {
+  const message = fencedRequest(
+    Buffer.from(guard),
+    putRequest(keyOf(space, 0), valueBytes(space.valueBytes, seed)),
+  )
+  return randomRequests(METHOD.txn, space.keys, [{ message, digitsAt: [digitsIn(message, space)] }], seed)
 }
 
 const digitsIn = (message: Buffer, space: KeySpace, after = 0): number =>

@@ -8,7 +8,7 @@ import { closedLoop } from './load.js'
 import { machineLine, versionOf } from './machine.js'
 import { cpuSeconds } from './processes.js'
 import type { Requests } from './requests.js'
-import { pairTransactions, shardPuts, shardReads, spaceOfShard } from './shardLoads.js'
+import { fencedPuts, pairTransactions, shardPuts, shardReads, spaceOfShard } from './shardLoads.js'
 import { RANGES, splitPauses, type SplitPauses } from './splitPauses.js'
 import { figure, markdownTable, median } from './table.js'
 import { watchDelay } from './watchDelay.js'
@@ -35,6 +35,7 @@ const USAGE = `npm run bench:shards -- [options]
   --seconds N         measured part of one turn (3)
   --warmup N          seconds before it (1)
   --in-flight LIST    of each load (1,64,256)
+  --only WORDS        only the loads with these words in their title, and no other measurements
   --directory PATH    where data directories are made (the system's temporary directory)`
 
 interface Load {
@@ -87,6 +88,16 @@ const LOADS: readonly Load[] = [
     side: 'sharded',
     requests: seed => pairTransactions(pairs(1).slice(0, 1), seed),
   },
+  {
+    title: 'txn of two puts, all to the same two keys in two shards',
+    side: 'sharded',
+    requests: seed => pairTransactions([[{ ...space(0), keys: 2 }, space(1)]], seed),
+  },
+  {
+    title: 'txn of one put, fenced by a key in another shard',
+    side: 'sharded',
+    requests: seed => fencedPuts(`${space(0).prefix}lock`, space(1), seed),
+  },
   ...readLoads('read', false),
   ...readLoads(`read beside ${PUTS_BESIDE_READS} puts`, true),
 ]
@@ -104,6 +115,7 @@ interface Settings {
   readonly measureMs: number
   readonly warmupMs: number
   readonly inFlight: readonly number[]
+  readonly only: string
   readonly directory: { readonly directory: string } | Record<string, never>
 }
 
@@ -115,6 +127,7 @@ function readSettings(): Settings | null {
       seconds: option('3'),
       warmup: option('1'),
       'in-flight': option('1,64,256'),
+      only: option(''),
       directory: { type: 'string' },
       help: { type: 'boolean', default: false },
     },
@@ -125,6 +138,7 @@ function readSettings(): Settings | null {
     measureMs: Number(values.seconds) * 1_000,
     warmupMs: Number(values.warmup) * 1_000,
     inFlight: values['in-flight'].split(',').map(Number),
+    only: values.only,
     directory: values.directory === undefined ? {} : { directory: values.directory },
   }
 }
@@ -171,7 +185,7 @@ async function measureAll(
   const results = new Map<string, Measured[]>()
   for (const inFlight of settings.inFlight)
     for (let round = 1; round <= settings.rounds; round++)
-      for (const load of LOADS) {
+      for (const load of LOADS.filter(({ title }) => title.includes(settings.only))) {
         const measured = await measure(sides[load.side], load, round, inFlight, settings)
         const row = `${load.title}, ${inFlight} in flight`
         results.set(row, [...(results.get(row) ?? []), measured])
@@ -234,6 +248,7 @@ async function main(): Promise<void> {
         `bytes, medians of ${settings.rounds} alternating rounds of ${settings.measureMs / 1_000} s.\n`,
     )
     console.log(report(results))
+    if (settings.only !== '') return
     for (const [title, { cluster }] of [
       ['One shard', dense],
       [`${WATCHED} of ${SHARDS} shards`, sharded],
