@@ -23,7 +23,7 @@ export {
   overlaySnapshot,
   type OverlaySnapshot,
 } from './rows/overlay.js'
-export { GROUP_ROW_KINDS, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
+export { GROUP_ROW_KINDS, leaseKey, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
 export { sortInSteps } from './rows/sortInSteps.js'
 export { stopRows } from './rows/stopRows.js'
 export { runStep, type Step } from './rows/step.js'
@@ -63,6 +63,7 @@ export {
 } from './reads/versions.js'
 
 export { leaseKeys } from './leases/attachments.js'
+export { readLease } from './state/groupRows.js'
 export { attachedLocks, isAttachedElsewhere, isHome, isKnown } from './leases/leaseEnd.js'
 
 export { checkCommand, checkOp, type OpLimits } from './transactions/checkOp.js'

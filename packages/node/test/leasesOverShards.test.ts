@@ -1,5 +1,14 @@
 import t from 'tap'
-import { groupId, leaseId, utf8, type ClientRequest, type ClientResult, type Op } from '@kvorum/model'
+import {
+  groupId,
+  leaseId,
+  toKeyString,
+  utf8,
+  type ClientRequest,
+  type ClientResult,
+  type Op,
+} from '@kvorum/model'
+import { leaseKey } from '@kvorum/machine'
 import { encodeMetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put, reply } from './requests.js'
@@ -236,3 +245,48 @@ void t.test('the keys of a lease are no longer read once the request has timed o
   t.equal(node.state.tasks.size, 0)
   t.equal(node.state.groups.get(HOME)!.waiting.length, 0, 'and the request is not queued again')
 })
+
+const restricted = (request: ClientRequest, start: string, end: string): ClientRequest => ({
+  ...request,
+  authority: { fence: 0, writable: [{ start: utf8(start), end: utf8(end) }] },
+})
+
+void t.test(
+  'a restricted user involves only shards that may have keys outside their permissions',
+  async t => {
+    const cluster = threeShards()
+    const [node] = cluster.nodes as [MiniNode]
+    const involvesMiddle = (request: ClientRequest): boolean => {
+      const { machine } = node.state.groups.get(groupId(2))!
+      const before = machine.applied
+      reply(cluster.ask(node, request))
+      cluster.until(() => locks(cluster) === 0)
+      return machine.applied > before
+    }
+    reply(cluster.ask(node, grant(5n)))
+    t.notOk(involvesMiddle(restricted(put('z', '1', 5n), 'z', '~')), 'the lease has no key there')
+    t.ok(involvesMiddle(put('k', '1', 5n)))
+    t.notOk(involvesMiddle(restricted(put('z', '1', 5n), 'h', '~')), 'the user may write the whole shard')
+    t.ok(involvesMiddle(restricted(put('z', '1', 5n), 'k', '~')), 'only part of it')
+
+    reply(cluster.ask(node, grant(6n)))
+    t.ok(cluster.ask(node, restricted(put('a', '1', 6n), 'a', 'b')).ok, 'a key in the home')
+  },
+)
+
+for (const record of ['intact', 'damaged'])
+  void t.test(
+    `a node without a replica of the home finds forbidden keys; the lease's record is ${record}`,
+    async t => {
+      const cluster = threeShards({ nodes: 5, replicas: 1, limits: { flushBytes: 1 } })
+      const node = cluster.nodes.find(({ state }) => !state.groups.has(HOME))!
+      reply(cluster.ask(node, grant(5n)))
+      reply(cluster.ask(node, put('k', '1', 5n)))
+      cluster.run(1_000)
+      const row = cluster.leaderOf(HOME)!.rows.get(toKeyString(leaseKey(HOME, leaseId(5n))))!
+      if (record === 'damaged') row.value[0]! ^= 1
+      t.equal(codeOf(cluster.ask(node, restricted(put('z', '1', 5n), 'z', '~'))), 'permissionDenied')
+      t.strictSame(keysIn(cluster, node), ['k'])
+      t.ok(cluster.ask(node, restricted(put('z', '1', 5n), 'k', '~')).ok)
+    },
+  )

@@ -149,7 +149,12 @@ export function leaseRow(
   return { write: { key, value }, crc }
 }
 
-export function readLease(machine: Machine, id: LeaseId, rowKey: Uint8Array, row: Uint8Array): Lease {
+export function readLease(
+  machine: Pick<Machine, 'checksum'>,
+  id: LeaseId,
+  rowKey: Uint8Array,
+  row: Uint8Array,
+): Lease {
   // The row's bytes are the store's; what is remembered of them is not.
   const input = new ByteReader(Buffer.from(openRow(machine.checksum, rowKey, row)))
   const ttl = input.varint()

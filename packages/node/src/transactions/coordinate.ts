@@ -38,6 +38,7 @@ import type { NodeState, Turn } from '../state/state.js'
 import { admit, dismiss, takeAge, waitsForOlder } from './admission.js'
 import { answerToKeep, asksForData, isKept, replyTo } from './answers.js'
 import { ask, askShard, dueOfStep, endedIn } from './asking.js'
+import { confirmCheckingShards, leasesToCheck } from './leaseRights.js'
 import { mayGoOn } from './revoking.js'
 import { sharesOf, type Share } from './shares.js'
 import type { ClientTransaction, Running, RunningPart, Task } from './state.js'
@@ -69,7 +70,7 @@ export function coordinate(turn: Turn, call: Call): void {
 export function begin(turn: Turn, call: Call, task: Task): void {
   const age = takeAge(turn.state)
   const footprint = task.kind === 'op' ? footprintOf(task.op) : null
-  tryOnce(turn, { call, task, age, footprint, tries: 0, isAdmitted: false, waiters: [] })
+  tryOnce(turn, { call, task, age, footprint, tries: 0, leaseRanges: [], isAdmitted: false, waiters: [] })
 }
 
 /** Afterwards the client's call has ended, is waiting, or has a try under way. */
@@ -82,7 +83,7 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
     failCall(turn, call, 'tooManyRequests')
     return
   }
-  const shares = sharesOf(state, call, task)
+  const shares = sharesOf(state, work)
   if (shares === 'later') {
     after(turn, RETRY_MS, later => {
       tryOnce(later, work)
@@ -122,6 +123,7 @@ function startTry(turn: Turn, work: ClientTransaction, shares: readonly Share[])
   const { coordinator, orders } = beginTransaction(id, age, participants)
   const running: Running = {
     work,
+    map: turn.state.shards,
     coordinator,
     parts: new Map(parts),
     since: turn.now,
@@ -178,7 +180,7 @@ function carryOut(turn: Turn, running: Running, orders: readonly CoordinatorOrde
         prepare(turn, running, order.group)
         break
       case 'askRevision':
-        askRevision(turn, running)
+        allPrepared(turn, running)
         break
       case 'decide':
         if (order.outcome.kind === 'commit') running.work.call.mayHaveEffect = true
@@ -239,6 +241,14 @@ function refused(turn: Turn, running: Running, error: KvError): void {
   if (step.orders.length === 0) return
   running.refused ??= { ...error, outcome: 'notApplied' }
   advance(turn, running, step)
+}
+
+function allPrepared(turn: Turn, running: Running): void {
+  if (leasesToCheck(running.work).length === 0) return askRevision(turn, running)
+  confirmCheckingShards(turn, running, (later, result) => {
+    if (result.ok) askRevision(later, running)
+    else refused(later, running, result.error)
+  })
 }
 
 /** A question that fails is asked again for a while: an abort would be more work for shards that may be slow already. */

@@ -17,7 +17,8 @@ import type { Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { inOracleMode } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
-import type { Task } from './state.js'
+import { checkingShards, leasesToCheck } from './leaseRights.js'
+import type { ClientTransaction, Task } from './state.js'
 
 /** What one shard is asked to prepare. */
 export interface Share {
@@ -44,12 +45,14 @@ export function isOfSeveralShards(state: NodeState, { origin, request }: Call): 
   return command.kind === 'write' && leasesOf(command.op).size > 0
 }
 
-/** Who attaches to a lease decides over all its keys. Where they are the coordinator does not know: all shards look. */
+/** Such a user's leases may have to be checked in other shards: see leaseRights.ts. */
 const isRestricted = ({ authority }: ClientRequest): boolean =>
   authority !== undefined && authority.writable !== null
 
 /** By the newest map; 'later': that one is too old for what the home knows already. The home comes first. */
-export function sharesOf(state: NodeState, { request }: Call, task: Task): readonly Share[] | 'later' {
+export function sharesOf(state: NodeState, transaction: ClientTransaction): readonly Share[] | 'later' {
+  const { task } = transaction
+  const { request } = transaction.call
   if (task.kind === 'revoke') return sharesOfRevoke(state, task)
   if (task.kind === 'lend') return sharesOfLend(state, task)
   const written = request.kind === 'write' ? request.ranges : []
@@ -64,8 +67,10 @@ export function sharesOf(state: NodeState, { request }: Call, task: Task): reado
     }))
   const [home, ...others] = state.shards.shards
   const known = [...placesOf(state.shards, task.op)].filter(shard => shard !== home)
-  const askAll = leases.length > 0 && isRestricted(request)
-  const asked = askAll ? others : others.filter(shard => locks.has(shard))
+  const checking = new Set(checkingShards(state, transaction))
+  const asked = others.filter(shard => locks.has(shard) || checking.has(shard))
+  // Only a transaction confirms where a lease has keys, and a transaction needs two shards.
+  if (asked.length === 0 && leasesToCheck(transaction).length > 0) asked.push(...others.slice(0, 1))
   const ranges = known.map(({ range }) => range)
   return [home!, ...asked].map(shard => {
     const op = opFor(task.op, shard.range)

@@ -17,7 +17,7 @@ import type {
   TransactionAge,
   TransactionId,
 } from '@kvorum/model'
-import type { Coordinator, Footprint } from '@kvorum/placement'
+import type { Coordinator, Footprint, ShardMap } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import type { Turn } from '../state/state.js'
 
@@ -50,6 +50,8 @@ export interface ClientTransaction {
   /** Null: the task names no keys. */
   readonly footprint: Footprint | null
   tries: number
+  /** Where its leases may have keys outside the home, as earlier tries found out; see leaseRights.ts. */
+  leaseRanges: readonly KeyRange[]
   isAdmitted: boolean
   /** Younger transactions that wait for it. */
   readonly waiters: ClientTransaction[]
@@ -72,6 +74,8 @@ export type Task =
 /** One try. */
 export interface Running {
   readonly work: ClientTransaction
+  /** By which it was routed. */
+  readonly map: ShardMap
   coordinator: Coordinator
   /** By group; the groups in the order of their keys. */
   readonly parts: ReadonlyMap<GroupId, RunningPart>

@@ -1,0 +1,91 @@
+import {
+  addRange,
+  ALL_KEYS,
+  decodeReply,
+  EMPTY,
+  leasesOf,
+  ok,
+  pointRange,
+  rangeCovers,
+  refuse,
+  type KeyRange,
+  type LeaseId,
+  type Result,
+} from '@kvorum/model'
+import { CorruptRecordError, leaseKey, readLease } from '@kvorum/machine'
+import { routeRanges, type ShardDescriptor, type ShardMap } from '@kvorum/placement'
+import { shardOfGroup } from '../state/groupMachine.js'
+import type { NodeState, Turn } from '../state/state.js'
+import { ask } from './asking.js'
+import type { ClientTransaction, Running } from './state.js'
+
+/**
+ * To attach a key to a lease, a user needs write permission for all its other keys. Each shard checks its own when it prepares, so
+ * every shard that may have a forbidden one must take part. The coordinator guesses which these are, and checks its guess against
+ * the lease's record once the home has prepared.
+ */
+export function leasesToCheck({ call, task }: ClientTransaction): LeaseId[] {
+  const isRestricted = (call.request.authority?.writable ?? null) !== null
+  return isRestricted && task.kind === 'op' ? [...leasesOf(task.op)] : []
+}
+
+/** The guess: from this node's replica of the home, if it has one, and from earlier tries. */
+export function checkingShards(state: NodeState, work: ClientTransaction): ShardDescriptor[] {
+  const group = state.groups.get(state.shards.shards[0]!.group)
+  const home = group === undefined ? null : shardOfGroup(group)
+  const known = leasesToCheck(work).flatMap(id => home?.leases.get(id)?.elsewhere ?? [])
+  return shardsBeyondRights(state.shards, work, [...known, ...work.leaseRanges])
+}
+
+/** Fails with `staleRoute` if a shard was left out. The next try includes it. */
+export function confirmCheckingShards(
+  turn: Turn,
+  running: Running,
+  done: (turn: Turn, result: Result<null>) => void,
+): void {
+  const { work, parts, map } = running
+  const { group, index } = parts.get(running.coordinator.primary)!
+  const leases = leasesToCheck(work)
+  const need = { gets: leases.map(id => leaseKey(group, id)), scans: [] }
+  ask(turn, group, { kind: 'rows', group, range: FIRST_KEY, index, need }, (later, result) => {
+    if (!result.ok) return done(later, result)
+    const reply = decodeReply(result.value.body)
+    if (reply.kind !== 'rows') return done(later, refuse('internal'))
+    const listed = reply.values.flatMap((row, at) => rangesIn(later.state, leases[at]!, need.gets[at]!, row))
+    work.leaseRanges = listed.reduce<readonly KeyRange[]>(addRange, work.leaseRanges)
+    // The record never lists the home's own range: if it seems to, the map is from before a split.
+    const isComplete = shardsBeyondRights(map, work, listed).every(
+      shard => shard.group !== group && parts.has(shard.group),
+    )
+    done(later, isComplete ? ok(null) : refuse('staleRoute'))
+  })
+}
+
+/** Always in the home. */
+const FIRST_KEY = pointRange(EMPTY)
+
+function shardsBeyondRights(
+  map: ShardMap,
+  { call }: ClientTransaction,
+  ranges: readonly KeyRange[],
+): ShardDescriptor[] {
+  const writable = call.request.authority?.writable ?? [ALL_KEYS]
+  return routeRanges(map, ranges)
+    .filter(part => part.ranges.some(range => !writable.some(allowed => rangeCovers(allowed, range))))
+    .map(({ shard }) => shard)
+}
+
+/** If the row is damaged, the lease may have keys in any other shard. */
+function rangesIn(
+  { options, shards }: NodeState,
+  id: LeaseId,
+  key: Uint8Array,
+  row: Uint8Array | null,
+): readonly KeyRange[] {
+  try {
+    return row === null ? [] : (readLease(options, id, key, row).elsewhere ?? [])
+  } catch (error) {
+    if (!(error instanceof CorruptRecordError)) throw error
+    return shards.shards.slice(1).map(({ range }) => range)
+  }
+}
