@@ -1,12 +1,13 @@
 import { KvorumClient, KvorumError, type Entry, type Keyspace, type Lock } from '@kvorum/client'
 import { pause } from '../../process/until.js'
-import { checkLock, type FencedWrite } from '../check/lock.js'
+import { checkLock, type Fenced, type FencedWrite } from '../check/lock.js'
 import { inShard } from './keys.js'
 import { PACE_MS, plainOptions, Workers } from './workers.js'
 import type { Findings, StartWorkload } from './workload.js'
 
 const LOCK = inShard(1, 'lock')
 const COUNTER = inShard(2, 'lock-counter')
+const HOLDER = inShard(2, 'lock-holder')
 /** Seconds. A client that has lost its lease asks for a longer one: on a busy machine, renewals can be late. */
 const TTL = 2
 const LONG_TTL = 8
@@ -67,14 +68,24 @@ async function acquireWithoutRenewal(endpoint: string): Promise<Lock> {
 
 class Counter {
   readonly writes: FencedWrite[] = []
+  readonly #others: Fenced[] = []
   #fencedOff = 0
 
   /** False if the fence refused the write. */
   async increment(db: Keyspace, lock: Lock, { afterRelease = false } = {}): Promise<boolean> {
     const read = numberOf(await db.get(COUNTER))
     try {
-      const { revision, previous } = await db.fenced(lock).put(COUNTER, String(read + 1), { prevKv: true })
-      this.writes.push({ token: lock.revision, revision, read, replaced: numberOf(previous), afterRelease })
+      const [fenced, token] = [db.fenced(lock), lock.revision]
+      // Two at once, so that they share the lock on the fencing key.
+      const results = await Promise.allSettled([
+        fenced
+          .put(COUNTER, String(read + 1), { prevKv: true })
+          .then(({ revision, previous }) =>
+            this.writes.push({ token, revision, read, replaced: numberOf(previous), afterRelease }),
+          ),
+        fenced.put(HOLDER, String(token)).then(({ revision }) => this.#others.push({ token, revision })),
+      ])
+      for (const result of results) if (result.status === 'rejected') throw result.reason
       return true
     } catch (error) {
       if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_LOCK_LOST') throw error
@@ -84,7 +95,7 @@ class Counter {
   }
 
   async check(db: Keyspace): Promise<Findings> {
-    const problems = [...checkLock(this.writes, numberOf(await db.get(COUNTER)))]
+    const problems = [...checkLock(this.writes, numberOf(await db.get(COUNTER)), this.#others)]
     if (this.#fencedOff === 0) problems.push('the fence never refused a write')
     return { checked: this.writes.length + this.#fencedOff, problems, history: this.writes }
   }
