@@ -231,6 +231,12 @@ for (const [name, next] of Object.entries(LOADS))
     )
   })
 
+void t.test('reads go on while puts keep failing because their lease is gone', async t => {
+  const load = new Load(started(), client => put(`z${client}`, '1', 99n))
+  t.match(load.results[0], { error: { code: 'leaseNotFound' } })
+  t.match(load.ask(get(ALL)), { ok: true })
+})
+
 void t.test('a lease expires during transactions on other keys', async t => {
   const cluster = started()
   const load = new Load(cluster, client => puts(`b${client}`, `z${client}`))

@@ -12,7 +12,7 @@ import {
 
 /** A transaction that holds its locks in a shard. */
 export interface Prepared extends TransactionPrepare {
-  /** The floor of the leader that proposed the prepare: the transaction's revision will be above it. */
+  /** Set by the leader that proposed the prepare: the transaction's revision will be above it. */
   readonly after: Revision
   /** Groups that were split off since, and inherited their part of the locks. */
   readonly heirs: readonly GroupId[]

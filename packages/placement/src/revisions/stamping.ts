@@ -128,5 +128,9 @@ export const writeMoved = (leader: LeaderRevisions, revision: Revision): LeaderR
 export const commitProposed = (leader: LeaderRevisions, revision: Revision): LeaderRevisions =>
   withWrites(leader, Math.max(leader.floor, revision), leader.queued, leader.pending)
 
-/** What a prepare is proposed with: the transaction's revision, asked for after this, is above it. */
-export const prepareAfter = (leader: LeaderRevisions): Revision => leader.floor
+/**
+ * What a prepare is proposed with: the transaction's revision, asked for after this, is above it. That includes the revisions
+ * that readers are waiting for. Aborts do not raise the floor, so a stream of them would otherwise hold those readers up for ever.
+ */
+export const prepareAfter = (leader: LeaderRevisions): Revision =>
+  leader.resolves.reduce((highest, { revision }) => Math.max(highest, revision), leader.floor)
