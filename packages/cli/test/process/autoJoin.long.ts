@@ -78,6 +78,11 @@ t.test('members without the flag let nobody add itself', async t => {
   t.equal((await membersOf(cluster)).length, 1)
 })
 
+t.test('with --auto-replace a server that stays refused gives up', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1 })
+  await refused(t, await another(cluster, 'n2', ['--auto-replace']), /Add the member first/)
+})
+
 t.test('with --auto-replace nobody has to replace a member', async t => {
   const cluster = await Cluster.start(t, { flags: ['--auto-replace'] })
   const node = cluster.nodes[1]!
