@@ -3,6 +3,7 @@ import {
   encodeShardCommand,
   groupId,
   leaseId,
+  LIMITS,
   pointRange,
   prefixRange,
   rangesOf,
@@ -15,7 +16,7 @@ import {
 import { merge, split, startsAt } from './merges.js'
 import type { MiniCluster, MiniNode, MiniOptions } from './miniCluster.js'
 import { ALL, get, put, reply } from './requests.js'
-import { locks, putOp, puts, revisionOf, threeShards, write } from './threeShards.js'
+import { heldLocks, locks, putOp, puts, revisionOf, threeShards, write } from './threeShards.js'
 
 /** Many transactions across shards at once. The shards start at '', 'h' and 'p'. */
 
@@ -151,18 +152,72 @@ void t.test('one that times out while it waits is not applied, and holds up nobo
   t.match(reply(cluster.ask(node, get({ start: utf8('p'), end: null }))), { op: { count: 1 } })
 })
 
-void t.test('one that waits for a shard that is down makes way for others', async t => {
+/** Every shard is on a node of its own. Returns the first shard's, and the one that was killed. */
+function withShardDown(group: number): { cluster: MiniCluster; node: MiniNode; lost: MiniNode } {
   const cluster = threeShards({ nodes: 5, replicas: 1 })
-  const lost = cluster.leaderOf(3)!
-  const node = cluster.leaderOf(1)!
+  const [node, lost] = [cluster.leaderOf(1)!, cluster.leaderOf(group)!]
   lost.kill()
   cluster.run(500)
+  return { cluster, node, lost }
+}
+
+/** A little more than a coordinator waits for a shard. */
+const STEP_MS = 1_500
+
+void t.test('one that waits for a shard that is down makes way for others', async t => {
+  const { cluster, node } = withShardDown(3)
   const stuck = node.request(puts('a', 'z'))
   const behind = node.request(puts('a', 'k'))
   t.ok(cluster.ask(node, puts('b', 'k'), 100).ok, 'nothing waits for one that is itself waiting')
   cluster.until(() => node.results.has(behind))
   t.ok(node.results.get(behind)!.ok)
   t.notOk(node.results.has(stuck))
+})
+
+void t.test(
+  'many that need a shard that is down delay others only once, and commit when it is back',
+  async t => {
+    const { cluster, node, lost } = withShardDown(3)
+    const stuck = times(8, at => puts('a', `z${at}`)).map(request => node.request(request))
+    t.ok(cluster.ask(node, puts('a', 'k'), STEP_MS).ok)
+    t.ok(cluster.ask(node, puts('a', 'k'), 100).ok)
+    lost.restart()
+    cluster.until(() => stuck.every(id => node.results.has(id)))
+    t.ok(stuck.every(id => node.results.get(id)!.ok))
+  },
+)
+
+void t.test('one that has died and cannot end in a shard that is down makes way, too', async t => {
+  const { cluster, node } = withShardDown(3)
+  const other = cluster.leaderOf(2)!
+  // Its node has the lower id, so it is the older one.
+  node.request(puts('a', 'k'))
+  other.request(puts('a', 'z'))
+  cluster.run(100)
+  t.equal(heldLocks(cluster), 0)
+  t.ok(cluster.ask(other, puts('a', 'k'), STEP_MS).ok)
+})
+
+void t.test('while the primary is down, the other shard is unlocked and stays so', async t => {
+  const { cluster, node } = withShardDown(2)
+  node.request(puts('k', 'z'))
+  cluster.run(2 * STEP_MS)
+  for (let at = 0; at <= LIMITS.transactionsMax; at++) node.request(puts(`k${at}`, `z${at}`))
+  cluster.run(20)
+  t.equal(heldLocks(cluster), 0)
+  t.ok(cluster.ask(node, puts('a', 'z'), 100).ok)
+})
+
+void t.test('a hot key goes on committing when more arrive than it can take', async t => {
+  const cluster = started()
+  const node = cluster.nodes[0]!
+  const ids = Array.from({ length: 400 }, () => {
+    cluster.run(4)
+    return node.request(puts('k', 'z'), 200)
+  })
+  cluster.run(200)
+  const committed = ids.slice(200, 300).filter(id => node.results.get(id)!.ok).length
+  t.ok(committed > 30 && committed < 100, `${committed} of 100`)
 })
 
 void t.test(

@@ -10,6 +10,7 @@ import {
 } from '@kvorum/model'
 import { leaseKey } from '@kvorum/machine'
 import { encodeMetaCommand } from '@kvorum/placement'
+import { split as splitAt } from './merges.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put, reply } from './requests.js'
 import { locks, revisionOf, threeShards, write } from './threeShards.js'
@@ -290,3 +291,23 @@ for (const record of ['intact', 'damaged'])
       t.ok(cluster.ask(node, restricted(put('z', '1', 5n), 'k', '~')).ok)
     },
   )
+
+void t.test('a forbidden key is found at every moment of a split that moves it', async t => {
+  for (const [key, at] of [
+    ['k', 'j'],
+    ['c', 'b'],
+  ] as const)
+    for (let delay = 0; delay < 16; delay++) {
+      const cluster = threeShards()
+      const [node] = cluster.nodes as [MiniNode]
+      reply(cluster.ask(node, grant(5n)))
+      reply(cluster.ask(node, put(key, '1', 5n)))
+      node.request(splitAt(at))
+      cluster.run(delay)
+      t.equal(
+        codeOf(cluster.ask(node, restricted(put('z', '1', 5n), 'z', '~'))),
+        'permissionDenied',
+        `${key}, after ${delay} ms`,
+      )
+    }
+})

@@ -15,7 +15,7 @@ import { learnRoute } from '../calls/routing.js'
 import { noteOracleTerm } from '../state/headers.js'
 import { leads, metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
-import { after } from '../transactions/coordinate.js'
+import { after } from '../transactions/later.js'
 
 /**
  * A compaction of several shards is one revision of the cluster: the meta group's log has it first, and then each

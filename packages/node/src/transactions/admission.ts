@@ -1,6 +1,6 @@
 import type { TransactionAge } from '@kvorum/model'
 import { compareAges, footprintsConflict, footprintsOverlap } from '@kvorum/placement'
-import type { NodeState } from '../state/state.js'
+import type { NodeState, Turn } from '../state/state.js'
 import { mayShareLocks } from './sharedLocks.js'
 import type { ClientTransaction, TransactionDuty } from './state.js'
 
@@ -8,25 +8,27 @@ import type { ClientTransaction, TransactionDuty } from './state.js'
  * A transaction that needs the keys of an older one would die in the shards, which costs as many log entries as a commit. If this
  * node coordinates both, the younger one waits here instead, without locks. So only one per node contends for a hot key.
  *
- * This only saves work; the shards' locks keep transactions apart. Nothing waits for a younger transaction, so none starves. And
- * nothing waits for one that is itself waiting here, so a shard that is down does not hold up unrelated keys.
+ * This only saves work; the shards' locks keep transactions apart. Nothing waits for one that is itself waiting here, so a hot key
+ * does not hold up unrelated ones.
  */
-export function waitsForOlder(state: NodeState, work: ClientTransaction): boolean {
+export function waitsInQueue(turn: Turn, work: ClientTransaction): boolean {
   if (work.isAdmitted) return false
-  const older = state.transactions.admitted.findLast(other => isInTheWay(state, other, work))
-  older?.waiters.push(work)
-  return older !== undefined
+  const ahead = turn.state.transactions.admitted.findLast(other => isInTheWay(turn, other, work))
+  ahead?.waiters.push(work)
+  return ahead !== undefined
 }
 
-function isInTheWay(
-  state: NodeState,
-  other: ClientTransaction,
-  { age, footprint }: ClientTransaction,
-): boolean {
+function isInTheWay(turn: Turn, other: ClientTransaction, work: ClientTransaction): boolean {
+  const { age, footprint } = work
   if (other.footprint === null || footprint === null || other.call.done) return false
-  if (!footprintsOverlap(other.footprint, footprint) || compareAges(other.age, age) > 0) return false
-  return footprintsConflict(other.footprint, footprint) || !mayShareLocks(state)
+  if (!footprintsOverlap(other.footprint, footprint)) return false
+  if (compareAges(other.age, age) > 0 && !isLate(turn, work)) return false
+  return footprintsConflict(other.footprint, footprint) || !mayShareLocks(turn.state)
 }
+
+/** Late ones go last. In an overloaded queue, each would otherwise start just before its deadline, and none would commit. */
+const isLate = ({ now }: Turn, { call }: ClientTransaction): boolean =>
+  call.due - now < (call.due - call.arrived) / 4
 
 /** No two transactions have the same age: each would wait for the other. */
 export const takeAge = ({ seen, transactions: duty }: NodeState): TransactionAge => ({
@@ -41,9 +43,12 @@ export function admit({ admitted }: TransactionDuty, work: ClientTransaction): v
   work.isAdmitted = true
 }
 
-/** Returns those that waited for it, oldest first. */
-export function dismiss({ admitted }: TransactionDuty, work: ClientTransaction): ClientTransaction[] {
+/** Returns those that waited for it, in the order in which they go on. */
+export function dismiss(turn: Turn, work: ClientTransaction): ClientTransaction[] {
+  const { admitted } = turn.state.transactions
   if (work.isAdmitted) admitted.splice(admitted.indexOf(work), 1)
   work.isAdmitted = false
-  return work.waiters.splice(0).sort((a, b) => compareAges(a.age, b.age))
+  return work.waiters
+    .splice(0)
+    .sort((a, b) => Number(isLate(turn, a)) - Number(isLate(turn, b)) || compareAges(a.age, b.age))
 }

@@ -9,13 +9,13 @@ import {
   LIMITS,
   NO_HEADER,
   refuse,
+  type ClientResult,
   type CommandHeader,
   type ErrorCode,
   type GroupId,
   type KeptReply,
   type KeyRange,
   type KvError,
-  type Millis,
   type Reply,
   type Revision,
   type TransactionVote,
@@ -34,13 +34,15 @@ import {
 } from '@kvorum/placement'
 import { answerCall, failCall, finishCall, type Call } from '../calls/calls.js'
 import { oracleTerm } from '../state/headers.js'
-import type { NodeState, Turn } from '../state/state.js'
-import { admit, dismiss, takeAge, waitsForOlder } from './admission.js'
+import type { Turn } from '../state/state.js'
+import { admit, dismiss, takeAge, waitsInQueue } from './admission.js'
 import { answerToKeep, asksForData, isKept, replyTo } from './answers.js'
 import { ask, askShard, dueOfStep, endedIn } from './asking.js'
+import { after, runDue } from './later.js'
 import { confirmCheckingShards, leasesToCheck } from './leaseRights.js'
 import { mayGoOn } from './revoking.js'
 import { sharesOf, type Share } from './shares.js'
+import { isSilence, noteSilence, waitsForShard } from './silentShards.js'
 import type { ClientTransaction, Running, RunningPart, Task } from './state.js'
 
 /**
@@ -78,7 +80,7 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
   const { state } = turn
   const { transactions: duty } = state
   const { call, task } = work
-  if (call.done || !mayGoOn(turn, call, task) || waitsForOlder(state, work)) return
+  if (call.done || !mayGoOn(turn, call, task) || waitsInQueue(turn, work)) return
   if (duty.running.length >= LIMITS.transactionsMax) {
     failCall(turn, call, 'tooManyRequests')
     return
@@ -96,13 +98,21 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
     makeWay(turn, work)
     return
   }
+  if (waitsForShard(duty, work, shares)) return makeWay(turn, work)
   admit(duty, work)
   startTry(turn, work, shares)
 }
 
 /** Those that waited for it go on. */
 function makeWay(turn: Turn, work: ClientTransaction): void {
-  for (const waiter of dismiss(turn.state.transactions, work)) tryOnce(turn, waiter)
+  for (const waiter of dismiss(turn, work)) tryOnce(turn, waiter)
+}
+
+/** A transaction whose shard does not answer holds up no others. */
+function stepEnded(turn: Turn, { work }: Running, group: GroupId, result: ClientResult): void {
+  if (!isSilence(result)) return
+  noteSilence(turn, group, tryOnce)
+  makeWay(turn, work)
 }
 
 function startTry(turn: Turn, work: ClientTransaction, shares: readonly Share[]): void {
@@ -168,7 +178,7 @@ function advance(
   running.coordinator = step.coordinator
   carryOut(turn, running, step.orders)
   if (running.coordinator.phase.kind === 'over') dropped(turn, running)
-  // After the ends were sent, so that the next prepares find the keys free. A refused try may be waiting for a shard that is down.
+  // After the ends were sent, so that the next prepares find the keys free.
   if (running.work.call.done || running.refused !== null) makeWay(turn, running.work)
 }
 
@@ -216,6 +226,7 @@ function prepare(turn: Turn, running: Running, group: GroupId): void {
   const request = { kind: 'transaction', group, command: part.prepare } as const
   const bound = task.kind === 'revoke' && group === task.home && term !== undefined
   ask(turn, group, bound ? { ...request, term } : request, (later, result) => {
+    stepEnded(later, running, group, result)
     const reply = result.ok ? decodeReply(result.value.body) : null
     if (reply?.kind === 'voted') voted(later, running, part, reply.vote)
     else refused(later, running, result.ok ? refuse('internal').error : result.error)
@@ -245,9 +256,9 @@ function refused(turn: Turn, running: Running, error: KvError): void {
 
 function allPrepared(turn: Turn, running: Running): void {
   if (leasesToCheck(running.work).length === 0) return askRevision(turn, running)
-  confirmCheckingShards(turn, running, (later, result) => {
-    if (result.ok) askRevision(later, running)
-    else refused(later, running, result.error)
+  confirmCheckingShards(turn, running, (later, isConfirmed) => {
+    if (isConfirmed) askRevision(later, running)
+    else refused(later, running, refuse('staleRoute').error)
   })
 }
 
@@ -309,16 +320,25 @@ function readPart(turn: Turn, running: Running, part: RunningPart): void {
   })
 }
 
-/** Until there is a record: it may be a commit. */
+/**
+ * A commit is sent until there is a record. An abort needs none, because only the coordinator commits: if the primary is silent,
+ * the other shards are unlocked all the same.
+ */
 function decide(turn: Turn, running: Running, command: Uint8Array): void {
   const { primary } = running.coordinator
   askShard(turn, primary, command, (later, result) => {
+    stepEnded(later, running, primary, result)
     const reply = endedIn(result)
-    if (reply === null) after(later, RETRY_MS, now => decide(now, running, command))
+    if (isSilence(result) && isAborting(running.coordinator))
+      advance(later, running, recordArrived(running.coordinator, null, []))
+    else if (reply === null) after(later, RETRY_MS, now => decide(now, running, command))
     else advance(later, running, recordArrived(running.coordinator, reply.outcome, reply.heirs))
     if (reply?.outcome === null) recordGone(later, running)
   })
 }
+
+const isAborting = ({ phase }: Coordinator): boolean =>
+  phase.kind === 'deciding' && phase.outcome.kind === 'abort'
 
 /** The primary has finished the transaction by itself, and forgotten how. After a commit, another try could carry it out twice. */
 function recordGone(turn: Turn, running: Running): void {
@@ -330,6 +350,7 @@ function recordGone(turn: Turn, running: Running): void {
 
 function end(turn: Turn, running: Running, group: GroupId, command: Uint8Array): void {
   askShard(turn, group, command, (later, result) => {
+    stepEnded(later, running, group, result)
     const reply = endedIn(result)
     if (reply !== null) advance(later, running, endArrived(running.coordinator, group, reply.heirs))
     // Whoever leads the primary goes on from its record (orphans.ts).
@@ -404,25 +425,12 @@ const RETRY_MS_MAX = 100
 /** Ends that nobody has confirmed by then are left to the primary. */
 const GIVEN_UP_MS = 10_000
 
-/** Done in a later turn, when that time has passed. */
-export function after(turn: Turn, ms: Millis, run: (turn: Turn) => void): void {
-  const { transactions: duty } = turn.state
-  duty.waiting = [...duty.waiting, { due: turn.now + ms, run }]
-}
-
 /** What waited long enough goes on, and what nobody waits for any more is given up while it can be. */
 export function driveTransactions(turn: Turn): void {
   const { transactions: duty } = turn.state
   if (duty.waiting.length + duty.running.length + duty.admitted.length === 0) return
-  if (duty.waiting.some(({ due }) => due <= turn.now)) {
-    const due = duty.waiting.filter(item => item.due <= turn.now)
-    duty.waiting = duty.waiting.filter(item => item.due > turn.now)
-    for (const { run } of due) run(turn)
-  }
+  runDue(turn)
   for (const running of duty.running)
     if (!running.answered && running.work.call.done) refused(turn, running, refuse('canceled').error)
   for (const work of duty.admitted.filter(({ call }) => call.done)) makeWay(turn, work)
 }
-
-export const nextTransactionDue = ({ transactions }: NodeState): Millis =>
-  transactions.waiting.reduce((next, { due }) => Math.min(next, due), Infinity)

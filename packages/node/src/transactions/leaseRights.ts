@@ -2,18 +2,13 @@ import {
   addRange,
   ALL_KEYS,
   decodeReply,
-  EMPTY,
   leasesOf,
-  ok,
-  pointRange,
   rangeCovers,
-  refuse,
   type KeyRange,
   type LeaseId,
-  type Result,
 } from '@kvorum/model'
 import { CorruptRecordError, leaseKey, readLease } from '@kvorum/machine'
-import { routeRanges, type ShardDescriptor, type ShardMap } from '@kvorum/placement'
+import { descriptorOf, routeRanges, type ShardDescriptor, type ShardMap } from '@kvorum/placement'
 import { shardOfGroup } from '../state/groupMachine.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { ask } from './asking.js'
@@ -37,32 +32,31 @@ export function checkingShards(state: NodeState, work: ClientTransaction): Shard
   return shardsBeyondRights(state.shards, work, [...known, ...work.leaseRanges])
 }
 
-/** Fails with `staleRoute` if a shard was left out. The next try includes it. */
+/** Whether no shard was left out, also none that was split off from a participant. If one was, the next try includes it. */
 export function confirmCheckingShards(
   turn: Turn,
   running: Running,
-  done: (turn: Turn, result: Result<null>) => void,
+  done: (turn: Turn, isConfirmed: boolean) => void,
 ): void {
-  const { work, parts, map } = running
-  const { group, index } = parts.get(running.coordinator.primary)!
-  const leases = leasesToCheck(work)
-  const need = { gets: leases.map(id => leaseKey(group, id)), scans: [] }
-  ask(turn, group, { kind: 'rows', group, range: FIRST_KEY, index, need }, (later, result) => {
-    if (!result.ok) return done(later, result)
-    const reply = decodeReply(result.value.body)
-    if (reply.kind !== 'rows') return done(later, refuse('internal'))
-    const listed = reply.values.flatMap((row, at) => rangesIn(later.state, leases[at]!, need.gets[at]!, row))
-    work.leaseRanges = listed.reduce<readonly KeyRange[]>(addRange, work.leaseRanges)
-    // The record never lists the home's own range: if it seems to, the map is from before a split.
-    const isComplete = shardsBeyondRights(map, work, listed).every(
-      shard => shard.group !== group && parts.has(shard.group),
-    )
-    done(later, isComplete ? ok(null) : refuse('staleRoute'))
-  })
+  const { work, parts, map, coordinator } = running
+  let unconfirmed = parts.size
+  for (const { group, index } of parts.values()) {
+    const leases = group === coordinator.primary ? leasesToCheck(work) : []
+    const need = { gets: leases.map(id => leaseKey(group, id)), scans: [] }
+    // A shard refuses this unless it still has the whole range.
+    const { range } = descriptorOf(map, group)!
+    ask(turn, group, { kind: 'rows', group, range, index, need }, (later, result) => {
+      const reply = result.ok ? decodeReply(result.value.body) : null
+      if (reply?.kind !== 'rows') return done(later, false)
+      const listed = reply.values.flatMap((row, at) =>
+        rangesIn(later.state, leases[at]!, need.gets[at]!, row),
+      )
+      work.leaseRanges = listed.reduce<readonly KeyRange[]>(addRange, work.leaseRanges)
+      if (shardsBeyondRights(map, work, listed).some(shard => !parts.has(shard.group))) done(later, false)
+      else if (--unconfirmed === 0) done(later, true)
+    })
+  }
 }
-
-/** Always in the home. */
-const FIRST_KEY = pointRange(EMPTY)
 
 function shardsBeyondRights(
   map: ShardMap,

@@ -15,7 +15,8 @@ import { awaitLeader } from '../calls/stages.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import type { Group, Turn } from '../state/state.js'
 import { ask } from './asking.js'
-import { after, begin } from './coordinate.js'
+import { begin } from './coordinate.js'
+import { after } from './later.js'
 
 /**
  * A session begins in its home, the shard with the first keys. Another shard borrows it before its first write of the

@@ -31,6 +31,8 @@ export interface TransactionDuty {
   readonly running: Running[]
   /** Transactions that younger ones with the same keys wait for; see admission.ts. */
   readonly admitted: ClientTransaction[]
+  /** Shards that do not answer, with the transactions that wait for them; see silentShards.ts. */
+  readonly silent: Map<GroupId, ClientTransaction[]>
   /** Writes that wait until their shard has the session, by both. */
   readonly borrowing: Map<string, Call[]>
   /** Writes to which their session's home has no answer, with the shape that their shard had then; see homeAnswers.ts. */
@@ -109,6 +111,7 @@ export const createTransactionDuty = (coordinator: Incarnation, first: number): 
   nextAge: first,
   running: [],
   admitted: [],
+  silent: new Map(),
   borrowing: new Map(),
   newToHome: new WeakMap(),
   awaitedLocks: new WeakMap(),

@@ -130,8 +130,8 @@ function decide(coordinator: Coordinator, outcome: TransactionOutcome): Step {
 
 /**
  * The primary has applied a record, ours or an orphan's. That one counts. `recorded` null: the transaction is so long
- * over that the primary has forgotten it, or the primary was absorbed. An abort of our own stands all the same, for nobody
- * else commits. Unless the others are told of it, they keep their locks until they ask.
+ * over that the primary has forgotten it, or the primary was absorbed or is silent. An abort of our own stands all the same, for
+ * nobody else commits. Unless the others are told of it, they keep their locks until they ask.
  */
 export function recordArrived(
   coordinator: Coordinator,
