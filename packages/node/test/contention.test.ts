@@ -208,6 +208,33 @@ void t.test('while the primary is down, the other shard is unlocked and stays so
   t.ok(cluster.ask(node, puts('a', 'z'), 100).ok)
 })
 
+void t.test('a primary that was down is unlocked as soon as it is back', async t => {
+  const cluster = threeShards({ nodes: 5, replicas: 1 })
+  const [node, primary] = [cluster.leaderOf(1)!, cluster.leaderOf(2)!]
+  reply(cluster.ask(node, puts('k', 'z')))
+  cluster.until(() => locks(cluster) === 0)
+  // The other shard votes too late for a commit.
+  const other = cluster.leaderOf(3)!
+  other.diskDelay = 200
+  node.request(puts('k', 'z'), 100)
+  cluster.until(() => heldLocks(cluster) === 1)
+  primary.kill()
+  other.diskDelay = 1
+  cluster.run(3 * STEP_MS)
+  primary.restart()
+  cluster.run(100)
+  t.ok(cluster.ask(node, put('k', '2'), 500).ok)
+})
+
+void t.test('only so many wait for a hot key, or for a shard that is down', async t => {
+  const { cluster, node } = withShardDown(3)
+  cluster.ask(node, puts('b', 'z'), STEP_MS)
+  for (const request of [puts('b', 'z'), puts('a', 'k')]) {
+    for (let at = 0; at <= LIMITS.transactionsWaitingMax; at++) node.request(request)
+    t.match(cluster.ask(node, request, 100), { error: { code: 'tooManyRequests', outcome: 'notApplied' } })
+  }
+})
+
 void t.test('a hot key goes on committing when more arrive than it can take', async t => {
   const cluster = started()
   const node = cluster.nodes[0]!

@@ -1,7 +1,8 @@
-import type { TransactionAge } from '@kvorum/model'
-import { compareAges, footprintsConflict, footprintsOverlap } from '@kvorum/placement'
+import { LIMITS, type TransactionAge } from '@kvorum/model'
+import { compareAges, footprintsConflict, footprintsOverlap, mayWriteKeysOf } from '@kvorum/placement'
+import { failCall } from '../calls/calls.js'
 import type { NodeState, Turn } from '../state/state.js'
-import { mayShareLocks } from './sharedLocks.js'
+import { mayShareLocks, sharesLocks } from './sharedLocks.js'
 import type { ClientTransaction, TransactionDuty } from './state.js'
 
 /**
@@ -14,16 +15,20 @@ import type { ClientTransaction, TransactionDuty } from './state.js'
 export function waitsInQueue(turn: Turn, work: ClientTransaction): boolean {
   if (work.isAdmitted) return false
   const ahead = turn.state.transactions.admitted.findLast(other => isInTheWay(turn, other, work))
-  ahead?.waiters.push(work)
-  return ahead !== undefined
+  if (ahead === undefined) return false
+  if (ahead.waiters.length < LIMITS.transactionsWaitingMax) ahead.waiters.push(work)
+  else failCall(turn, work.call, 'tooManyRequests')
+  return true
 }
 
 function isInTheWay(turn: Turn, other: ClientTransaction, work: ClientTransaction): boolean {
   const { age, footprint } = work
   if (other.footprint === null || footprint === null || other.call.done) return false
   if (!footprintsOverlap(other.footprint, footprint)) return false
-  if (compareAges(other.age, age) > 0 && !isLate(turn, work)) return false
-  return footprintsConflict(other.footprint, footprint) || !mayShareLocks(turn.state)
+  if (compareAges(other.age, age) < 0)
+    return footprintsConflict(other.footprint, footprint) || !mayShareLocks(turn.state)
+  // Never behind younger readers that share their lock: there may always be another one.
+  return isLate(turn, work) && (mayWriteKeysOf(other.footprint, footprint) || !sharesLocks(turn.state))
 }
 
 /** Late ones go last. In an overloaded queue, each would otherwise start just before its deadline, and none would commit. */
@@ -37,7 +42,7 @@ export const takeAge = ({ seen, transactions: duty }: NodeState): TransactionAge
   sequence: duty.nextAge++,
 })
 
-/** Younger transactions wait for it from now on, also between its tries. */
+/** Conflicting transactions wait for it from now on, also between its tries. */
 export function admit({ admitted }: TransactionDuty, work: ClientTransaction): void {
   if (!work.isAdmitted) admitted.push(work)
   work.isAdmitted = true

@@ -98,7 +98,7 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
     makeWay(turn, work)
     return
   }
-  if (waitsForShard(duty, work, shares)) return makeWay(turn, work)
+  if (waitsForShard(turn, work, shares)) return makeWay(turn, work)
   admit(duty, work)
   startTry(turn, work, shares)
 }
@@ -256,9 +256,9 @@ function refused(turn: Turn, running: Running, error: KvError): void {
 
 function allPrepared(turn: Turn, running: Running): void {
   if (leasesToCheck(running.work).length === 0) return askRevision(turn, running)
-  confirmCheckingShards(turn, running, (later, isConfirmed) => {
-    if (isConfirmed) askRevision(later, running)
-    else refused(later, running, refuse('staleRoute').error)
+  confirmCheckingShards(turn, running, (later, error) => {
+    if (error === null) askRevision(later, running)
+    else refused(later, running, error)
   })
 }
 
@@ -329,12 +329,22 @@ function decide(turn: Turn, running: Running, command: Uint8Array): void {
   askShard(turn, primary, command, (later, result) => {
     stepEnded(later, running, primary, result)
     const reply = endedIn(result)
-    if (isSilence(result) && isAborting(running.coordinator))
+    if (isSilence(result) && isAborting(running.coordinator)) {
       advance(later, running, recordArrived(running.coordinator, null, []))
-    else if (reply === null) after(later, RETRY_MS, now => decide(now, running, command))
+      keepSending(later, primary, command)
+    } else if (reply === null) after(later, RETRY_MS, now => decide(now, running, command))
     else advance(later, running, recordArrived(running.coordinator, reply.outcome, reply.heirs))
     if (reply?.outcome === null) recordGone(later, running)
   })
+}
+
+/** So that the primary's own locks go as soon as it is back. Its leader finishes the record (orphans.ts). */
+function keepSending(turn: Turn, primary: GroupId, abort: Uint8Array): void {
+  after(turn, RETRY_MS, now =>
+    askShard(now, primary, abort, (later, result) => {
+      if (isSilence(result)) keepSending(later, primary, abort)
+    }),
+  )
 }
 
 const isAborting = ({ phase }: Coordinator): boolean =>
@@ -353,7 +363,7 @@ function end(turn: Turn, running: Running, group: GroupId, command: Uint8Array):
     stepEnded(later, running, group, result)
     const reply = endedIn(result)
     if (reply !== null) advance(later, running, endArrived(running.coordinator, group, reply.heirs))
-    // Whoever leads the primary goes on from its record (orphans.ts).
+    // The shards' leaders finish it (orphans.ts).
     else if (later.now - running.since > GIVEN_UP_MS) dropped(later, running)
     else after(later, RETRY_MS, now => end(now, running, group, command))
   })
@@ -365,7 +375,7 @@ function dropped(turn: Turn, running: Running): void {
   if (at >= 0) all.splice(at, 1)
 }
 
-/** The record is there: committed, refused for good, or to be tried again. */
+/** It is decided: committed, refused for good, or to be tried again. */
 function answer(turn: Turn, running: Running, committed: boolean): void {
   if (running.answered) return
   running.answered = true

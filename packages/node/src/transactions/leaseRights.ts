@@ -4,7 +4,9 @@ import {
   decodeReply,
   leasesOf,
   rangeCovers,
+  refuse,
   type KeyRange,
+  type KvError,
   type LeaseId,
 } from '@kvorum/model'
 import { CorruptRecordError, leaseKey, readLease } from '@kvorum/machine'
@@ -32,11 +34,11 @@ export function checkingShards(state: NodeState, work: ClientTransaction): Shard
   return shardsBeyondRights(state.shards, work, [...known, ...work.leaseRanges])
 }
 
-/** Whether no shard was left out, also none that was split off from a participant. If one was, the next try includes it. */
+/** Fails with `staleRoute` if a shard was left out, or was split off from a participant. The next try includes it. */
 export function confirmCheckingShards(
   turn: Turn,
   running: Running,
-  done: (turn: Turn, isConfirmed: boolean) => void,
+  done: (turn: Turn, error: KvError | null) => void,
 ): void {
   const { work, parts, map, coordinator } = running
   let unconfirmed = parts.size
@@ -46,17 +48,21 @@ export function confirmCheckingShards(
     // A shard refuses this unless it still has the whole range.
     const { range } = descriptorOf(map, group)!
     ask(turn, group, { kind: 'rows', group, range, index, need }, (later, result) => {
-      const reply = result.ok ? decodeReply(result.value.body) : null
-      if (reply?.kind !== 'rows') return done(later, false)
+      // `unhealthy`: the replica was replaced during the read.
+      if (!result.ok) return done(later, result.error.code === 'unhealthy' ? TRY_AGAIN : result.error)
+      const reply = decodeReply(result.value.body)
+      if (reply.kind !== 'rows') return done(later, refuse('internal').error)
       const listed = reply.values.flatMap((row, at) =>
         rangesIn(later.state, leases[at]!, need.gets[at]!, row),
       )
       work.leaseRanges = listed.reduce<readonly KeyRange[]>(addRange, work.leaseRanges)
-      if (shardsBeyondRights(map, work, listed).some(shard => !parts.has(shard.group))) done(later, false)
-      else if (--unconfirmed === 0) done(later, true)
+      if (shardsBeyondRights(map, work, listed).some(shard => !parts.has(shard.group))) done(later, TRY_AGAIN)
+      else if (--unconfirmed === 0) done(later, null)
     })
   }
 }
+
+const TRY_AGAIN = refuse('staleRoute').error
 
 function shardsBeyondRights(
   map: ShardMap,

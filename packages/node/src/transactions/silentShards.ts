@@ -1,24 +1,25 @@
-import { ALL_KEYS, type ClientResult, type ErrorCode, type GroupId } from '@kvorum/model'
+import { ALL_KEYS, LIMITS, type ClientResult, type ErrorCode, type GroupId } from '@kvorum/model'
+import { failCall } from '../calls/calls.js'
 import type { Turn } from '../state/state.js'
 import { ask } from './asking.js'
 import { after } from './later.js'
 import type { Share } from './shares.js'
-import type { ClientTransaction, TransactionDuty } from './state.js'
+import type { ClientTransaction } from './state.js'
 
 /**
  * A transaction that needs a shard that is down would lock keys in healthy shards until it gives up. So once a shard has left a
  * step unanswered, transactions that need it wait at the coordinator, without locks, until it answers a probe.
  */
-export function waitsForShard(
-  { silent }: TransactionDuty,
-  work: ClientTransaction,
-  shares: readonly Share[],
-): boolean {
+export function waitsForShard(turn: Turn, work: ClientTransaction, shares: readonly Share[]): boolean {
+  const { silent } = turn.state.transactions
   // Expiries are throttled by how many are running. Waiting here, they would crowd out those of other shards.
   if (silent.size === 0 || work.task.kind === 'revoke') return false
   const share = shares.find(({ group }) => silent.has(group))
-  if (share !== undefined) silent.get(share.group)!.push(work)
-  return share !== undefined
+  if (share === undefined) return false
+  const waiting = [...silent.values()].reduce((sum, { length }) => sum + length, 0)
+  if (waiting < LIMITS.transactionsWaitingMax) silent.get(share.group)!.push(work)
+  else failCall(turn, work.call, 'tooManyRequests')
+  return true
 }
 
 const SILENCE: ReadonlySet<ErrorCode> = new Set([

@@ -29,7 +29,7 @@ export interface TransactionDuty {
   nextAge: number
   /** Tries that are not over, oldest first. Not a Map, which would keep finished ones alive (see IdMap). */
   readonly running: Running[]
-  /** Transactions that younger ones with the same keys wait for; see admission.ts. */
+  /** Transactions that others with the same keys wait for; see admission.ts. */
   readonly admitted: ClientTransaction[]
   /** Shards that do not answer, with the transactions that wait for them; see silentShards.ts. */
   readonly silent: Map<GroupId, ClientTransaction[]>
@@ -55,7 +55,7 @@ export interface ClientTransaction {
   /** Where its leases may have keys outside the home, as earlier tries found out; see leaseRights.ts. */
   leaseRanges: readonly KeyRange[]
   isAdmitted: boolean
-  /** Younger transactions that wait for it. */
+  /** Transactions that wait for it. */
   readonly waiters: ClientTransaction[]
 }
 

@@ -32,9 +32,12 @@ export const footprintOf = (op: Op): Footprint => ({
 /** Whether they have a key in common, even if both only read it. */
 export const footprintsOverlap = (a: Footprint, b: Footprint): boolean => overlap(a.touched, b.touched)
 
+export const mayWriteKeysOf = (writer: Footprint, other: Footprint): boolean =>
+  overlap(writer.written, other.touched)
+
 /** Whether one may write a key that the other reads or writes. */
 export const footprintsConflict = (a: Footprint, b: Footprint): boolean =>
-  overlap(a.written, b.touched) || overlap(a.touched, b.written)
+  mayWriteKeysOf(a, b) || mayWriteKeysOf(b, a)
 
 /** The same for the encoded work of two prepares. */
 export const worksConflict = (a: Uint8Array, b: Uint8Array): boolean =>

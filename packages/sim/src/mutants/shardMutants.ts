@@ -419,7 +419,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     id: 'M96',
     title: 'a transaction that reads a key shares its lock with one that writes it',
     file: `${RULES}/footprint.js`,
-    text: 'overlap(a.written, b.touched)',
+    text: 'mayWriteKeysOf(a, b)',
     replacement: 'false',
     profile: 'fences',
     draw: 13,

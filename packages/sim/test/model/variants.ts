@@ -273,12 +273,12 @@ const TRANSACTIONS: readonly Variant[] = [
   patched(
     'a reader joins a writer',
     SHARED_LOCKS['a reader and a writer'],
-    patch('footprint.js', 'overlap(a.written, b.touched)', 'false'),
+    patch('footprint.js', 'mayWriteKeysOf(a, b)', 'false'),
   ),
   patched(
     'a writer joins a reader',
     SHARED_LOCKS['a reader and a writer'],
-    patch('footprint.js', 'overlap(a.touched, b.written)', 'false'),
+    patch('footprint.js', 'mayWriteKeysOf(b, a)', 'false'),
   ),
   patched(
     'the end of a lease joins a reader',
