@@ -517,4 +517,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'the store synced a put while the rest of its batch waited, and the check compared it with what Raft had heard',
   },
+  {
+    seed: 1,
+    profile: 'shards',
+    draw: 13,
+    found: 'simulated watchers stayed with a wiped founder that knew none of the remaining members',
+  },
 ]

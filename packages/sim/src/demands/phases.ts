@@ -14,7 +14,7 @@ import type { Watchers } from '../workloads/watchers.js'
 import type { Workload } from '../workloads/workload.js'
 import { askHashes } from './memberHashes.js'
 import { rowsRepaired } from './repairs.js'
-import { hasWipedMember, sound, soundNodes } from './soundReplicas.js'
+import { hasWipedMember, isLost, sound, soundNodes } from './soundReplicas.js'
 import { followed, isLostFormer, isSettled, nothingLeft } from './whereabouts.js'
 import { isSpread } from './zones.js'
 
@@ -61,7 +61,8 @@ export function demandProgress(
     demand(cluster, 'no row is left of what has gone', 20 * SECOND, nothingLeft(cluster))
   demandWhole(cluster)
   demand(cluster, 'replicas converge', 40 * SECOND, () => converged(cluster))
-  watchers.hurry(node => isLostFormer(cluster, node))
+  // A wiped founder whose fellow founders are all gone is never welcomed, and so never serves.
+  watchers.hurry(node => isLostFormer(cluster, node) || (node.wiped && isLost(cluster, node)))
   demand(cluster, 'watchers catch up', 40 * SECOND, () => caughtUp(cluster, watchers))
   for (const watching of watchers.all) watching.finish()
   // Whoever evens out replicas moves one at a time, with a snapshot each.

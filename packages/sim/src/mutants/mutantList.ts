@@ -305,7 +305,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: 'M58',
     title: 'a new kind of command is used without asking whether all members know it',
-    file: 'node/dist/members/levels.js',
+    file: 'node/dist/state/membership.js',
     text: 'if (levelInUse(state) >= level)',
     replacement: 'if (true)',
     also: [
