@@ -65,10 +65,21 @@ export const fillDisk: Fault = async (rig, node) => {
   const from = node.log.length
   await holds(`${node.plan.name} to report a full disk`, async () => {
     await disk.fill()
-    return node.log.includes('The disk is full', from)
+    return node.log.includes('The disk is full', from) || STORE_WITHOUT_SPACE.test(node.log.slice(from))
   })
-  return { evidence: 'reports a full disk', heal: () => disk.free() }
+  if (!STORE_WITHOUT_SPACE.test(node.log.slice(from)))
+    return { evidence: 'reports a full disk', heal: () => disk.free() }
+  await node.ended()
+  node.surprises.pop()
+  const heal = async (): Promise<void> => {
+    disk.free()
+    await rig.start(node)
+  }
+  return { evidence: 'exited because its disk filled up during a write of its state store', heal }
 }
+
+/** LevelDB cannot go on after a failed write, so the member has to exit (docs/operate/space.md). */
+const STORE_WITHOUT_SPACE = /state store could not be written: the disk is full/
 
 /** A member must exit after an I/O error, because it cannot know what is on its disk. */
 async function exitsAfter(
@@ -111,11 +122,7 @@ export const takeLastSpace: Fault = async (rig, node) => {
     .filter(name => name.endsWith('.log'))
     .flatMap(name => ['-P', join(state, name)])
   const argv = ['-f', '-p', String(node.pid), ...logs, '-e', 'trace=write', '-e', 'inject=write:error=ENOSPC']
-  await exitsAfter(
-    node,
-    () => spawn('strace', argv, { stdio: 'ignore' }),
-    /could not be written: the disk is full/,
-  )
+  await exitsAfter(node, () => spawn('strace', argv, { stdio: 'ignore' }), STORE_WITHOUT_SPACE)
   return { evidence: 'exited after ENOSPC in its state store', heal: () => rig.start(node) }
 }
 
