@@ -71,9 +71,9 @@ export const fillDisk: Fault = async (rig, node) => {
     return { evidence: 'reports a full disk', heal: () => disk.free() }
   await node.ended()
   node.surprises.pop()
-  const heal = async (): Promise<void> => {
+  const heal = (): void => {
     disk.free()
-    await rig.start(node)
+    rig.start(node)
   }
   return { evidence: 'exited because its disk filled up during a write of its state store', heal }
 }
