@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'needsRevision(command) && isFrozen(machine))',
     replacement: 'false)',
     profile: 'merges',
-    seeds: [4],
+    seeds: [2],
   },
   {
     id: 'M69',

@@ -239,7 +239,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'if (false && !passesFence(',
     profile: 'swarm',
     seeds: [17],
-    breaks: 'I37',
+    breaks: 'I31',
   },
   {
     id: 'M51',

@@ -173,7 +173,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'shards',
     draw: 7,
-    seeds: [5],
+    seeds: [25],
     breaks: 'I41',
   },
   {
@@ -282,7 +282,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'isFilling(group) && isAsked(call)',
     replacement: 'isFilling(group) && !isUnchecked(group) && isAsked(call)',
     profile: 'catchUps',
-    seeds: [7],
+    seeds: [1],
   },
   {
     id: 'M82',
@@ -368,7 +368,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'crowds',
     draw: 13,
-    seeds: [5],
+    seeds: [12],
     breaks: 'I27',
   },
   {
@@ -379,7 +379,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [21],
+    seeds: [45],
     breaks: 'I64',
   },
   {
