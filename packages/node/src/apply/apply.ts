@@ -70,7 +70,7 @@ import { applyShardEntry, needsRevision, NOTHING_CAME, type ShardOutcome } from 
 import { noticeSlowApply } from './slowApply.js'
 import { absorbHere, frozenRight } from '../replicas/absorbHere.js'
 import { countCorrected } from '../shards/measuring.js'
-import { freezeApplied } from '../shards/merging.js'
+import { freezeApplied, resumeMerge } from '../shards/merging.js'
 import { absorbing } from './mergeApply.js'
 
 /**
@@ -326,6 +326,7 @@ function batchApplied(turn: Turn, group: Group): void {
   if (raft === null || raft.applied >= machine.applied) return
   stepGroup(turn, group, { kind: 'applied', index: machine.applied })
   serveReads(turn, group)
+  resumeMerge(turn, group)
 }
 
 function* applyEntry(

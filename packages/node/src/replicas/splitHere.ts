@@ -6,7 +6,7 @@ import { stepGroup } from '../consensus/consensus.js'
 import { takeEarly } from '../consensus/earlyMessages.js'
 import { startRaft } from '../consensus/startRaft.js'
 import { leads } from '../state/membership.js'
-import { note, type Group, type Turn } from '../state/state.js'
+import { hurryDuties, note, type Group, type Turn } from '../state/state.js'
 import { afterNextSync } from '../store/flush.js'
 import { createShardHub } from '../watch/hub.js'
 import { splitMerged } from '../watch/merged.js'
@@ -31,6 +31,8 @@ export function splitHere(turn: Turn, left: Group, index: Index, machine: Machin
     epoch: machine.epoch,
   })
   note(turn, 'info', 'Shard split', { group: left.id, right: machine.group })
+  // The leader's refusal may have told this node of the right half already.
+  if (state.unplaced.length > 0) hurryDuties(turn)
   // It has come here by a snapshot already, or is coming: what that brings is newer.
   const known = state.groups.has(machine.group)
   const right = known ? null : addRight(turn, left, machine)

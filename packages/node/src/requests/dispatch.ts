@@ -121,7 +121,7 @@ export function receiveReply(turn: Turn, from: NodeId, id: number, result: Clien
   if (result.ok && group !== undefined && isSerializable(call.request))
     group.reads.seen = Math.max(group.reads.seen, result.value.header.revision)
   if (isAnswer || call.group === null) finishCall(turn, call, result)
-  else takeBackFrom(turn, call.group, call)
+  else takeBackFrom(turn, call.group, call, from)
 }
 
 /** Refusals that only say "not here, not now": the call goes to the next leader. */
@@ -162,15 +162,20 @@ export function forwardDropped(turn: Turn, id: number): void {
   call.forward = null
   if (call.group === null) return
   noteRemote(turn.state, call.group, to, false)
-  takeBackFrom(turn, call.group, call)
+  takeBackFrom(turn, call.group, call, to)
 }
 
 /** Nothing came of sending it on: another node, if there is one that is not yet asked. */
-function takeBackFrom(turn: Turn, id: GroupId, call: Call): void {
+function takeBackFrom(turn: Turn, id: GroupId, call: Call, asked: NodeId): void {
   const group = turn.state.groups.get(id)
   if (group === undefined) notHere(turn, id, call)
   else if (looksForLeader(turn, group, call) || asksAround(turn, group, call)) placeElsewhere(turn, id, call)
-  else takeBack(turn, group, call)
+  else if (call.origin.kind === 'hash' || (leaderNode(group) ?? asked) === asked) takeBack(turn, group, call)
+  else {
+    // The new leader was heard from before the old one's refusal, so there is no election left to wait for.
+    call.mayHaveEffect = false
+    retryCall(turn, group, call)
+  }
 }
 
 export function cancelCall(turn: Turn, id: number): void {
@@ -468,14 +473,16 @@ export function retryWaiting(turn: Turn, group: Group): void {
   if (group.waiting.length === 0) return
   const waiting = group.waiting
   group.waiting = []
-  for (const call of waiting) {
-    if (call.done) continue
-    // What a node asks of its own shard was the judgement of one leadership: it is neither kept for a later one
-    // nor sent to another leader, who may have renewed the lease meanwhile.
-    if (call.origin.kind === 'self' && group.id !== META_GROUP) failCall(turn, call, 'leaderChanged')
-    else if (isTakenApart(turn.state, call)) takeApart(turn, call)
-    else placeCall(turn, group, call)
-  }
+  for (const call of waiting) retryCall(turn, group, call)
+}
+
+function retryCall(turn: Turn, group: Group, call: Call): void {
+  if (call.done) return
+  // What a node asks of its own shard was the judgement of one leadership: it is neither kept for a later one
+  // nor sent to another leader, who may have renewed the lease meanwhile.
+  if (call.origin.kind === 'self' && group.id !== META_GROUP) failCall(turn, call, 'leaderChanged')
+  else if (isTakenApart(turn.state, call)) takeApart(turn, call)
+  else placeCall(turn, group, call)
 }
 
 /** May be sent twice without harm. */

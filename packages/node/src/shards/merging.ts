@@ -8,7 +8,7 @@ import {
   type Term,
 } from '@kvorum/model'
 import { isHome, type Machine } from '@kvorum/machine'
-import { encodeMetaCommand, mayAbsorb, type Merge } from '@kvorum/placement'
+import { encodeMetaCommand, freeze, mayAbsorb, type Merge } from '@kvorum/placement'
 import { termAt } from '@kvorum/raft'
 import { openCall, type Call } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
@@ -32,6 +32,8 @@ export interface MergeDuty {
   /** A step that succeeded is not sent again before this: the replicas here hear of it a moment later. */
   sent: { readonly kind: string; readonly until: Millis } | null
   isHomeTold: boolean
+  /** The shard whose transactions have to end before the next step. */
+  waitsFor: GroupId | null
 }
 
 /** In election timeouts. Transactions that wait for another shard must not keep all new ones out. */
@@ -61,6 +63,7 @@ export function driveMerge(turn: Turn): void {
       call: null,
       sent: null,
       isHomeTold: false,
+      waitsFor: null,
     }
   if (state.merging.call?.done === false) return
   const shard = left.machine.shard!
@@ -83,8 +86,8 @@ function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Gro
   if (compacted < metaOf(state)!.compacted || reclaimed !== compacted) return
   if (!isFrozen(right.machine) && elapsed % (TRIES_FOR + RESTS_FOR) > TRIES_FOR) return
   left.refusesPreparesUntil = now + electionTimeoutMs
-  if (!mayAbsorb(left.machine.revisions.transactions)) return
-  if (isFrozen(right.machine)) {
+  if (!isDrained(duty, left)) duty.waitsFor = left.id
+  else if (isFrozen(right.machine)) {
     // Not the freeze itself: a long command before it may be published behind it.
     const frozenBy = { index: right.raft.commit, term: termAt(right.raft, right.raft.commit)! }
     duty.call = proposeOwn(turn, left, null, { kind: 'absorb', right: right.id, epoch, frozenBy })
@@ -122,5 +125,20 @@ function send(turn: Turn, duty: MergeDuty, group: GroupId, step: Step): void {
 /** If it was refused, the transactions that were in its way are over when it comes again. */
 export function freezeApplied(turn: Turn, right: Group): void {
   right.refusesPreparesUntil = turn.now + turn.state.options.electionTimeoutMs
+  const duty = turn.state.merging
   if (isFrozen(right.machine)) hurryDuties(turn)
+  else if (duty?.right === right.id && !isDrained(duty, right)) duty.waitsFor = right.id
+}
+
+/** New transactions are refused meanwhile, so the merge goes on as soon as the last old one has ended. */
+export function resumeMerge(turn: Turn, group: Group): void {
+  const duty = turn.state.merging
+  if (duty?.waitsFor !== group.id || !isDrained(duty, group)) return
+  duty.waitsFor = null
+  hurryDuties(turn)
+}
+
+function isDrained({ right }: MergeDuty, { id, machine }: Group): boolean {
+  const { transactions } = machine.revisions
+  return id === right ? freeze(transactions) !== null : mayAbsorb(transactions)
 }
