@@ -62,6 +62,8 @@ export interface MiniOptions {
   readonly maintenance?: Partial<MaintenanceOptions>
   readonly longCommand?: NodeOptions['longCommand']
   readonly slowApplyMs?: number
+  /** A tenth of the election timeout. */
+  readonly heartbeatMs?: number
   /** What each node knows, in their order; absent: all of this release. */
   readonly levels?: readonly Level[]
   /** Where each node stands, in their order; absent: they are in no zone. */
@@ -76,8 +78,8 @@ export interface MiniOptions {
 export class MiniCluster {
   readonly nodes: MiniNode[] = []
   readonly cut = new Set<string>()
-  /** Those that never arrive, wherever they are sent. */
-  isLost: (parcel: Parcel) => boolean = () => false
+  /** Those that never arrive. */
+  isLost: (parcel: Parcel, to: NodeId) => boolean = () => false
   /** Where a node is reached, if it is not where it began. */
   readonly homes = new Map<NodeId, string>()
   /** A node that ends itself fails the test, unless it is about that. */
@@ -227,7 +229,16 @@ export class MiniNode {
     cluster: MiniCluster,
     id: NodeId,
     bootstrap: Bootstrap,
-    { limits = {}, maintenance = {}, longCommand, slowApplyMs, balance, levels, zones }: MiniOptions,
+    {
+      limits = {},
+      maintenance = {},
+      longCommand,
+      slowApplyMs,
+      heartbeatMs = 10,
+      balance,
+      levels,
+      zones,
+    }: MiniOptions,
   ) {
     this.cluster = cluster
     this.id = id
@@ -240,8 +251,8 @@ export class MiniNode {
       clientUrls: [],
       serverVersion: '3.6.14',
       seed: Number(id) * 7919,
-      electionTimeoutMs: 100,
-      heartbeatMs: 10,
+      electionTimeoutMs: heartbeatMs * 10,
+      heartbeatMs,
       progressNotifyMs: 1_000,
       limits: { ...DEFAULT_LIMITS, ...limits },
       maintenance: { ...NO_MAINTENANCE, ...maintenance },
@@ -436,7 +447,7 @@ export class MiniNode {
     for (const { to, parcels } of sendings) {
       if (this.cluster.cut.has(`${this.id}>${to}`) || !this.reaches(to)) continue
       const target = this.cluster.nodes.find(node => node.id === to)
-      const arriving = parcels.filter(parcel => !this.cluster.isLost(parcel))
+      const arriving = parcels.filter(parcel => !this.cluster.isLost(parcel, to))
       if (arriving.length > 0) target?.put({ kind: 'parcels', from: this.id, parcels: arriving }, delay + 1)
     }
   }

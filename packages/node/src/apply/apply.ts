@@ -382,6 +382,7 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
   }
   rosterApplied(turn, meta)
   if (command?.kind === 'finishMerge') hurryDuties(turn)
+  if (command?.kind === 'finishSplit' && turn.state.unplaced.length > 0) hurryDuties(turn)
   for (const write of authWrites(auth, meta.auth)) overlayPut(turn.state.overlay, write)
   turn.applyBytesLeft -= authChargeOf(auth, meta.auth)
   if (meta.shards !== map || meta.placement.shards !== placement.shards)

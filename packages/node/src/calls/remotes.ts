@@ -15,6 +15,8 @@ export interface Remote {
   /** Said that they do not lead, since the last look around. */
   readonly tried: Set<NodeId>
   waiting: Call[]
+  /** How many times in a row nobody was found to lead it. */
+  misses: number
 }
 
 /** By group; at most one for each shard of the map. */
@@ -46,8 +48,12 @@ export const mayHaveLeft = ({ roster, options }: NodeState, id: GroupId): boolea
 /** Usually such a replica is there a moment later. On a node that is catching up it can take minutes, and no call waits for that. */
 export function isOverdue({ state, now }: Turn, id: GroupId, call: Call): boolean {
   const hasWaited = now - call.arrived >= state.options.heartbeatMs || state.remotes.has(id)
-  return hasWaited && isMissing(state, id)
+  return (hasWaited || isSplitElsewhere(state, id)) && isMissing(state, id)
 }
+
+/** The right half of a shard that has no replica here. It will not get one by the split. */
+const isSplitElsewhere = ({ splits, groups }: NodeState, id: GroupId): boolean =>
+  splits.some(({ group, right }) => right === id && !groups.has(group))
 
 /** Sends the call where the shard's leader is, or lets it wait for one. */
 export function placeElsewhere(turn: Turn, group: GroupId, call: Call): void {
@@ -63,11 +69,21 @@ export function placeElsewhere(turn: Turn, group: GroupId, call: Call): void {
     call.mayHaveEffect = false
     enterStage(call, 'leader', turn.now)
     remote.waiting.push(call)
+    retrySoon(turn, remote)
     return
   }
   call.mayHaveEffect = true
   enterStage(call, 'forward', turn.now)
   forwardCall(turn, call, group, node)
+}
+
+/** In heartbeats. */
+const FIRST_RETRY = 1 / 16
+
+/** After a split or a transfer, a shard lacks a leader for a few milliseconds. The pause doubles, up to a heartbeat. */
+function retrySoon({ state, now }: Turn, { misses }: Remote): void {
+  const pause = Math.ceil(state.options.heartbeatMs * FIRST_RETRY * 2 ** misses)
+  state.duties.due = Math.min(state.duties.due, now + pause)
 }
 
 /** What a node answered to a request for a shard elsewhere. */
@@ -76,6 +92,7 @@ export function noteRemote(state: NodeState, group: GroupId, node: NodeId, leads
   const remote = remoteOf(state, group)
   if (leads) {
     remote.leader = node
+    remote.misses = 0
     remote.tried.clear()
     return
   }
@@ -90,6 +107,7 @@ export function retryElsewhere({ state, routing }: Turn): void {
     if (remote.tried.size > 0) remote.tried.clear()
     if (waiting.length === 0) continue
     remote.waiting = []
+    remote.misses++
     for (const call of waiting) if (!call.done) routing.push(call)
   }
 }
@@ -97,7 +115,7 @@ export function retryElsewhere({ state, routing }: Turn): void {
 function remoteOf(state: NodeState, group: GroupId): Remote {
   const known = state.remotes.get(group)
   if (known !== undefined) return known
-  const remote: Remote = { leader: null, tried: new Set(), waiting: [] }
+  const remote: Remote = { leader: null, tried: new Set(), waiting: [], misses: 0 }
   state.remotes.set(group, remote)
   return remote
 }
