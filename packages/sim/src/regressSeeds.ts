@@ -523,4 +523,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'simulated watchers stayed with a wiped founder that knew none of the remaining members',
   },
+  {
+    seed: 12,
+    profile: 'shards',
+    draw: 13,
+    found: 'a member that did not know of the oracle yet refused a transaction across shards',
+  },
 ]

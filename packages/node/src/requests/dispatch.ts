@@ -36,7 +36,14 @@ import { queueResolve } from '../revisions/leaderRevisions.js'
 import { queueForOracle } from '../revisions/oracle.js'
 import { noteDemand } from '../shards/demand.js'
 import { isUnchecked } from '../state/checking.js'
-import { inOracleMode, isAbsorbed, leaderNode, leads, levelInUse } from '../state/membership.js'
+import {
+  awaitsOracleMode,
+  inOracleMode,
+  isAbsorbed,
+  leaderNode,
+  leads,
+  levelInUse,
+} from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
 import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
@@ -195,7 +202,8 @@ export function routeOwn(turn: Turn): void {
 /** Finds the group of a call and sends it there. */
 export function routeCall(turn: Turn, call: Call): void {
   if (isOfSeveralShards(turn.state, call)) {
-    coordinate(turn, call)
+    if (inOracleMode(turn.state)) coordinate(turn, call)
+    else turn.state.unplaced.push(call)
     return
   }
   if (isTakenApart(turn.state, call)) {
@@ -274,8 +282,7 @@ function groupOf(turn: Turn, call: Call): GroupId | null {
       if (first !== null && isPoint(ranges[0]!)) return first.group
       const parts = routeRanges(shards, ranges)
       if (parts.length > 1) {
-        // This node has heard of the first split before its log says that the oracle gives revisions now.
-        if (call.origin.kind === 'client' && turn.state.splits.length > 0) turn.state.unplaced.push(call)
+        if (call.origin.kind === 'client' && awaitsOracleMode(turn.state)) turn.state.unplaced.push(call)
         else failCall(turn, call, 'crossShard')
         return null
       }

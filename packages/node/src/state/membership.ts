@@ -75,3 +75,12 @@ export function inOracleMode(state: NodeState): boolean {
   if (first === undefined) return false
   return state.groups.get(first.group)?.machine.revisions.mode.kind === 'oracle'
 }
+
+/**
+ * The map already has several shards, but no replica here says yet that the oracle gives revisions. The node is still loading or
+ * fetching its state, or it has heard of the first split from a refusal.
+ */
+export function awaitsOracleMode(state: NodeState): boolean {
+  const { shards } = state.shards
+  return shards.length > 1 && !inOracleMode(state) && (metaOf(state) === null || shards[0]!.epoch > 1)
+}

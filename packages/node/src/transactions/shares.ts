@@ -15,7 +15,7 @@ import {
 import { routeRanges, shardOf, type ShardDescriptor, type ShardMap } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
-import { inOracleMode } from '../state/membership.js'
+import { awaitsOracleMode, inOracleMode } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
 import { checkingShards, leasesToCheck } from './leaseRights.js'
 import type { ClientTransaction, Task } from './state.js'
@@ -31,7 +31,7 @@ export interface Share {
 export function isOfSeveralShards(state: NodeState, { origin, request }: Call): boolean {
   const { shards } = state.shards
   if (shards.length < 2 || request.kind !== 'write' || origin.kind !== 'client') return false
-  if (!inOracleMode(state)) return false
+  if (!inOracleMode(state) && !awaitsOracleMode(state)) return false
   const put = plainPut(request.command)
   if (put !== null && (put.session === null || isLendable(put.session.session))) return false
   const routed = routeRanges(state.shards, request.ranges)

@@ -98,6 +98,11 @@ export class LeaseIntervals {
     if (change !== null) this.changed(change)
   }
 
+  /** It cannot expire before this, by what clients have been told so far. */
+  promisedUntil(id: LeaseId): Micros {
+    return this.#leases.get(id)?.liveUntil ?? 0
+  }
+
   /** The log has granted it, and not ended it. */
   isAlive(id: LeaseId): boolean {
     return this.#leases.get(id)?.ended === null

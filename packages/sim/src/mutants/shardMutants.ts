@@ -426,5 +426,16 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     seeds: [1],
     breaks: 'I39',
   },
+  {
+    id: 'M97',
+    title: 'a member that is still loading its state takes its shards for independent ones',
+    file: 'node/dist/state/membership.js',
+    text: 'metaOf(state) === null || ',
+    replacement: '',
+    profile: 'shards',
+    draw: 13,
+    seeds: [12],
+    breaks: 'I65',
+  },
   ...MERGE_MUTANTS,
 ]

@@ -19,6 +19,7 @@ import type { Random } from '../determinism/random.js'
 import { MILLISECOND, type Micros, type Timer } from '../determinism/schedule.js'
 import type { Answered } from '../node/nodeConfig.js'
 import type { SimNode } from '../node/simNode.js'
+import { refusalCheck } from './refusals.js'
 import { toClientRequest } from './requests.js'
 import { sendAs } from './userEdge.js'
 
@@ -64,6 +65,7 @@ export class Client {
     const node = this.#node
     const call = schedule.now
     const timeout = plan.swarm.workload.requestTimeout
+    const checkRefusal = refusalCheck(this.cluster, request)
     let ended = false
     let timer: Timer | null = null
     let forget: (() => void) | null = null
@@ -71,6 +73,7 @@ export class Client {
       if (ended) return
       ended = true
       if (timer !== null) schedule.cancel(timer)
+      checkRefusal(outcome)
       if (outcome.kind !== 'ok') this.#disappointed()
       done(outcome, call)
     }
