@@ -529,4 +529,11 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'a member that did not know of the oracle yet refused a transaction across shards',
   },
+  {
+    seed: 52100,
+    profile: 'cachedScans',
+    draw: 13,
+    found:
+      'a wiped member kept running, because every refusal went through another member that had refused it too',
+  },
 ]

@@ -275,6 +275,8 @@ function sendThrough(turn: Turn, through: NodeId, to: NodeId, message: Parcel): 
     case 'reaches':
       return
     default:
+      // The other member may have refused it too, and then passes nothing on. So it also goes back on the peer's own connection.
+      if (message.kind === 'refused') sendTo(turn, to, message)
       sendTo(turn, through, { kind: 'relay', to, message })
   }
 }
