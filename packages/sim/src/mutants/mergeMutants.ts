@@ -8,7 +8,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'if (isFrozen(right.machine))',
     replacement: 'if (true)',
     profile: 'merges',
-    seeds: [2],
+    seeds: [4],
   },
   {
     id: 'M68',
@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'needsRevision(command) && isFrozen(machine))',
     replacement: 'false)',
     profile: 'merges',
-    seeds: [2],
+    seeds: [4],
   },
   {
     id: 'M69',

@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'mayHaveSplitAhead(group) || ',
     replacement: '',
     profile: 'pairs',
-    seeds: [28],
+    seeds: [8],
   },
   {
     id: 'M65',
@@ -348,7 +348,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'pairMerges',
     draw: 13,
-    seeds: [19],
+    seeds: [76],
   },
   {
     id: 'M90',
@@ -379,7 +379,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [45],
+    seeds: [106],
     breaks: 'I64',
   },
   {
@@ -423,7 +423,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'fences',
     draw: 13,
-    seeds: [1],
+    seeds: [4],
     breaks: 'I39',
   },
   {
