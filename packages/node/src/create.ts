@@ -17,6 +17,7 @@ import { NO_KEYS } from './replicas/claims.js'
 import { createDormant, takeDormant } from './replicas/dormant.js'
 import { emptyGroup, failsClosed } from './replicas/groups.js'
 import { createCurrentReads } from './reads/currentReads.js'
+import { createOwnWrites } from './reads/ownWrites.js'
 import { createRecentRevision } from './reads/recentRevision.js'
 import { createReplicas } from './replicas/replicaRecords.js'
 import { startWithoutState } from './replicas/withoutState.js'
@@ -94,6 +95,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     streams: new Map(),
     asks: createPooledAsks(),
     standings: [],
+    ownWrites: createOwnWrites(),
     holds: [],
     recent: createRecentRevision(),
     currentReads: createCurrentReads(),

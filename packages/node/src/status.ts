@@ -2,7 +2,7 @@ import { META_GROUP, type GroupStatus, type NodeStatus, type Revision } from '@k
 import { placedShard, toldVersion } from '@kvorum/placement'
 import { highestLevelOf } from './members/levels.js'
 import { isUnchecked } from './state/checking.js'
-import { headerTerm } from './state/headers.js'
+import { headerTerm, toldOfOnlyShard } from './state/headers.js'
 import { isLearnerMember, leaderNode, leads, metaLeader, metaOf } from './state/membership.js'
 import type { Group, NodeState } from './state/state.js'
 import { diskRoomLeft } from './store/diskRoom.js'
@@ -26,7 +26,7 @@ export function statusOf(
   const told = shard ?? meta
   const term = Math.max(headerTerm(state), state.seen.term)
   return {
-    header: { revision, term },
+    header: { revision: Math.max(revision, toldOfOnlyShard(state)), term },
     leader: leader ?? 0n,
     term,
     logTerm: told?.raft?.term ?? 0,

@@ -34,6 +34,7 @@ import {
 import { nextPersist, orderPersist, persisted, persistRefused } from './persisting.js'
 import { askCurrent } from './reads/currentReads.js'
 import { holdState, openHolds } from './reads/holds.js'
+import { driveOwnWrites } from './reads/ownWrites.js'
 import { driveStandings } from './reads/standing.js'
 import { receiveChunk } from './replicas/snapshotInstall.js'
 import { openSources, receivePull } from './replicas/snapshotSend.js'
@@ -105,6 +106,7 @@ function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void):
   settle(it)
   if (state.authFences.moved) driveAuthChanges(it)
   if (state.alarms.moved) settleAlarms(it)
+  driveOwnWrites(it)
   driveStandings(it)
   openSources(it)
   openHolds(it)

@@ -3,6 +3,7 @@ import { isReadElsewhere } from '../calls/remotes.js'
 import { hasUnchecked } from '../state/checking.js'
 import { inOracleMode, isAbsorbed } from '../state/membership.js'
 import { takeId, type Group, type Turn } from '../state/state.js'
+import { acknowledged, afterOwnWrites } from './ownWrites.js'
 import { standAtCurrent, type StandingShard } from './standing.js'
 
 /**
@@ -23,6 +24,10 @@ export interface Hold {
 }
 
 export function holdState(turn: Turn, id: number): void {
+  afterOwnWrites(turn, acknowledged(turn.state), later => holdCurrent(later, id))
+}
+
+function holdCurrent(turn: Turn, id: number): void {
   if (!inOracleMode(turn.state)) {
     hold(turn, id, null, [])
     return

@@ -20,7 +20,7 @@ export function readAtOnce(state: NodeState, request: ClientRequest): ClientResu
   const group = servingShard(state)
   if (group === null || !hasKeysOf(group, request)) return null
   const shard = group.machine.shard!
-  if (isRefused(shard, request)) return null
+  if (shard.revision < state.seen.told || isRefused(shard, request)) return null
   const read = readNow(shard, state.overlay, op)
   if (read === null) return null
   state.operations.ranges++

@@ -26,6 +26,7 @@ import { hashForCall } from '../reads/hashing.js'
 import { answersAged } from '../reads/agedReads.js'
 import { readLocally } from '../reads/localReads.js'
 import { readCurrent } from '../reads/currentReads.js'
+import { afterOwnWrites, positionFor } from '../reads/ownWrites.js'
 import { probesStore, probeStore } from '../reads/probe.js'
 import { readAtOnce } from '../reads/readAtOnce.js'
 import { answersRecently } from '../reads/recentRevision.js'
@@ -78,7 +79,16 @@ export function receiveRequest(turn: Turn, id: number, request: ClientRequest, d
   if (known !== null) finishCall(turn, call, known)
   else if (turn.state.draining) failCall(turn, call, 'stopped')
   else if (probesStore(turn.state, request)) probeStore(turn, call)
-  else routeCall(turn, call)
+  else routeClientCall(turn, call)
+}
+
+function routeClientCall(turn: Turn, call: Call): void {
+  const position = positionFor(turn.state, call.request)
+  if (position === null) routeCall(turn, call)
+  else
+    afterOwnWrites(turn, position, later => {
+      if (!call.done) routeCall(later, call)
+    })
 }
 
 /** A request that another node sent on, because it thinks that this one leads. */

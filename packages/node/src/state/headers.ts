@@ -34,6 +34,10 @@ export function noteTold(state: NodeState, revision: Revision): void {
   state.seen.told = Math.max(state.seen.told, revision)
 }
 
+/** What clients were told, if a single shard assigns the revisions; otherwise 0. The replica here may not have applied it yet. */
+export const toldOfOnlyShard = (state: NodeState): Revision =>
+  state.shards.shards.length === 1 && !inOracleMode(state) ? state.seen.told : 0
+
 const OF_LEASES: ReadonlySet<ClientRequest['kind']> = new Set([
   'leaseGrant',
   'leaseKeepAlive',

@@ -33,6 +33,7 @@ import type { RosterDuty } from '../members/roster.js'
 import type { Persisting } from '../persisting.js'
 import type { Hold } from '../reads/holds.js'
 import type { CurrentReads } from '../reads/currentReads.js'
+import type { OwnWrites } from '../reads/ownWrites.js'
 import type { Reads } from '../reads/reads.js'
 import type { RecentRevision } from '../reads/recentRevision.js'
 import type { Standing } from '../reads/standing.js'
@@ -128,6 +129,7 @@ export interface NodeState {
   // reads
   /** Who waits until all shards stand at one revision here; see standing.ts. */
   standings: Standing[]
+  readonly ownWrites: OwnWrites
   /** Views of the whole state that were asked for and wait until the store holds one. */
   holds: readonly Hold[]
   /** Hashes of the store being computed. */

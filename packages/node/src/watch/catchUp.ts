@@ -1,14 +1,14 @@
 import { rangeContains, type Revision, type RevisionEvents } from '@kvorum/model'
 import type { Turn } from '../state/state.js'
 import { readPage } from './historyPages.js'
-import { addSynced, removeWatcher, type Watcher } from './hub.js'
+import { addSynced, isHeldBack, removeWatcher, type Watcher } from './hub.js'
 import type { HubShards } from './hubState.js'
 import { headerAt, respond, sendEvents } from './publish.js'
 import { recentFrom } from './recent.js'
 
 /** Whether a watcher that is behind can be sent events now. */
 export const canBeFed = (watcher: Watcher): boolean =>
-  !watcher.reading && !watcher.canceled && !watcher.stream.isFull
+  !watcher.reading && !watcher.canceled && !watcher.stream.isFull && !isHeldBack(watcher.stream, watcher.next)
 
 /** Sends a watcher what it has not seen, as far as its stream has room. */
 export function catchUp(turn: Turn, shards: HubShards, watcher: Watcher): void {

@@ -81,10 +81,12 @@ export interface Stream {
   isFull: boolean
   /** Watchers that are behind and wait until it is no longer full. No turn looks at them. */
   readonly parked: Set<Watcher>
-  /** The client asked how far it is, and some of its watchers were behind. */
+  /** A progress request has arrived that has no target yet. */
   progressAsked: boolean
-  /** In oracle mode: the progress that it is to hear of at least; null: not known yet. */
-  progressAt: Revision | null
+  /** The target of the progress request that is being served: the least that its response will report. 'asked': of the oracle. */
+  progressAt: 'none' | 'asked' | Revision
+  /** Until then, new watches and events above the target wait for the response. */
+  heldBackUntil: Millis | null
 }
 
 export interface WaitingCreate {
@@ -137,7 +139,7 @@ export interface Watcher {
   /** A shared page was refused, so its next page is read for it alone. */
   readsAlone: boolean
   canceled: boolean
-  /** The highest revision that a header has told it: at another hub, which is not as far, they do not go back. */
+  /** The highest revision that its client is known to have passed. Headers do not go below it, even at a hub that is not as far. */
   header: Revision
   /** Kept only with `progressNotify`. */
   lastSentAt: Millis
@@ -254,6 +256,9 @@ export const toldBy = ({ merging, remote }: Pick<ShardHub, 'merging' | 'remote'>
 
 export const isUnused = ({ points, ranges, behind }: ShardHub): boolean =>
   points.size === 0 && ranges.size === 0 && behind.size === 0
+
+export const isHeldBack = ({ heldBackUntil, progressAt }: Stream, revision: Revision): boolean =>
+  heldBackUntil !== null && typeof progressAt === 'number' && revision > progressAt
 
 export const isSynced = (watcher: Watcher): boolean => !watcher.shard.behind.has(watcher)
 

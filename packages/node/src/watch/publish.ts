@@ -12,6 +12,7 @@ import { termOf } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
 import {
   addBehind,
+  isHeldBack,
   isUnused,
   putOffProgress,
   syncedWatchers,
@@ -94,7 +95,7 @@ function collect(wanted: Map<Watcher, WatchEvent[]>, watcher: Watcher, event: Wa
 
 function deliver(turn: Turn, watcher: Watcher, revision: Revision, events: readonly WatchEvent[]): void {
   if (revision < watcher.next) return
-  if (watcher.stream.isFull) {
+  if (watcher.stream.isFull || isHeldBack(watcher.stream, revision)) {
     watcher.next = revision
     addBehind(watcher)
     return

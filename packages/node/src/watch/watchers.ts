@@ -9,6 +9,8 @@ import {
   type WatchRequest,
 } from '@kvorum/model'
 import { shardOfGroup } from '../state/groupMachine.js'
+import { toldOfOnlyShard } from '../state/headers.js'
+import { inOracleMode } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
 import { cancelCompacted, catchUp } from './catchUp.js'
 import {
@@ -27,7 +29,7 @@ import {
 } from './hub.js'
 import { shardsOf, type HubShards } from './hubState.js'
 import { driveMerged, restartMerged } from './merged.js'
-import { answerProgress, askProgress } from './progress.js'
+import { answerProgress, askProgress } from './progressRequests.js'
 import { headerAt, respond } from './publish.js'
 import { createRecent } from './recent.js'
 import { areHeard, heardOf, isRemote, passesFences } from './remoteHub.js'
@@ -57,7 +59,8 @@ export function openStream(turn: Turn, id: StreamId): void {
     isFull: false,
     parked: new Set(),
     progressAsked: false,
-    progressAt: null,
+    progressAt: 'none',
+    heldBackUntil: null,
   })
 }
 
@@ -105,10 +108,12 @@ export function receiveWatch(turn: Turn, id: StreamId, request: WatchRequest): v
 function mustWait(turn: Turn, stream: Stream, create: WatchCreate): boolean {
   const { waiting, watchers } = stream
   if (waiting.length + watchers.size >= LIMITS.watchersPerStreamMax) return false
-  return waiting.length > 0 || hasNoState(turn, create.range) || isRemote(turn, groupsFor(turn, create.range))
+  if (waiting.length > 0 || stream.heldBackUntil !== null) return true
+  return hasNoState(turn, create.range) || isRemote(turn, groupsFor(turn, create.range))
 }
 
 function createWaiting(turn: Turn, stream: Stream): void {
+  if (stream.heldBackUntil !== null) return
   const unready = stream.waiting.findIndex(each => !isReady(turn, each))
   const ready = stream.waiting.splice(0, unready < 0 ? stream.waiting.length : unready)
   for (const { create, canceled } of ready)
@@ -163,7 +168,7 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
     progressNotify: create.progressNotify,
     start: create.startRevision,
     next: create.startRevision === 0 ? now + 1 : create.startRevision,
-    header: 0,
+    header: create.startRevision === 0 ? now : Math.min(now, create.startRevision - 1),
     reading: false,
     readsAlone: false,
     canceled: false,
@@ -180,15 +185,16 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
 }
 
 /**
- * What a watch from now on begins behind. In oracle mode that is everything known to have been handed out: what is
- * written from now on comes behind it.
+ * The revision after which a watch from now on begins. It includes every write that this node has acknowledged, and in oracle mode
+ * everything known to have been handed out.
  */
 function revisionNow(
   turn: Turn,
   hub: ShardHub,
   { machines, revision, compactRevision }: HubShards,
 ): Revision {
-  if (hub.merging === null) return revision
+  if (hub.merging === null && !inOracleMode(turn.state))
+    return Math.max(revision, toldOfOnlyShard(turn.state))
   if (hub.remote !== null)
     return Math.max(turn.state.seen.revision, revision, compactRevision, heardOf(hub.remote))
   return Math.max(
@@ -214,7 +220,7 @@ function cancelWatcher(turn: Turn, stream: Stream, watchId: number, reason: stri
   }
   removeWatcher(turn, watcher)
   const shards = shardsOf(turn, watcher.shard)
-  const header = headerAt(turn, watcher.shard.groups[0], shards?.revision ?? 0)
+  const header = headerAt(turn, watcher.shard.groups[0], Math.max(watcher.header, shards?.revision ?? 0))
   respond(turn, stream, { kind: 'canceled', header, watchId, reason, compactRevision: 0 })
 }
 
@@ -228,10 +234,8 @@ export function driveWatchers(turn: Turn): void {
   for (const hub of merged.values()) feedBehind(turn, hub)
   for (const hub of remote.hubs.values()) feedBehind(turn, hub)
   for (const stream of asking) {
-    // What is to be watched and waits may begin far behind.
-    if (stream.waiting.length > 0 || stream.parked.size > 0) continue
-    if (stream.progressAsked) answerProgress(turn, stream)
-    if (!stream.progressAsked) unanswered.delete(stream)
+    answerProgress(turn, stream)
+    if (stream.progressAt === 'none' && stream.waiting.length === 0) unanswered.delete(stream)
   }
 }
 
