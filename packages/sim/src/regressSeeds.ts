@@ -536,4 +536,16 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'a wiped member kept running, because every refusal went through another member that had refused it too',
   },
+  {
+    seed: 11,
+    profile: 'sharedStreams',
+    draw: 13,
+    found: 'a progress response was older than a revision that the member had told a client',
+  },
+  {
+    seed: 15,
+    profile: 'sharedStreams',
+    draw: 13,
+    found: 'a progress response was older than the start of a watch',
+  },
 ]

@@ -27,6 +27,11 @@ export class AgedReads {
     if (revision > (known.at(-1)?.revision ?? 0)) known.push({ at, revision })
   }
 
+  /** The highest revision that a client has heard of. */
+  latest(group: GroupId): Revision {
+    return this.#confirmed.get(group)?.at(-1)?.revision ?? 0
+  }
+
   /** `asked`: when the client did. */
   read(group: GroupId, asked: Micros, maxAge: Micros, revision: Revision): void {
     const notBefore = asked - maxAge * (1 + this.#drift)

@@ -57,6 +57,11 @@ export class WatchValidator {
     return this.#next ?? 0
   }
 
+  /** The request with which it goes on. */
+  get resumed(): WatchCreate {
+    return { ...this.#request, startRevision: this.resumeFrom }
+  }
+
   /** The stream is gone; a new one asks from `resumeFrom`. What came of an unfinished revision is forgotten. */
   resume(): void {
     this.#state = 'asked'

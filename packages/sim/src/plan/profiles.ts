@@ -4,6 +4,7 @@ import { CALM_LINK } from '../network/faults.js'
 import { withFewReplicas } from './fewReplicas.js'
 import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
+import { withSharedStreams } from './sharedStreams.js'
 import { withHotShards } from './hotShards.js'
 import {
   withBrokenClocks,
@@ -88,6 +89,8 @@ export type ProfileName =
   | 'fences'
   /** Pages of the state store end early, as those from the scan cache do. */
   | 'cachedScans'
+  /** Several watches share a stream, whose client keeps asking for their progress. */
+  | 'sharedStreams'
   | 'fewReplicas'
   | 'stalls'
   | 'overload'
@@ -373,6 +376,16 @@ export function applyProfile(
       return sharded(withLaggards, ['shards'])
     case 'fences':
       return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
+    case 'sharedStreams':
+      return sharded(withSharedStreams, [
+        'shards',
+        'moves',
+        'merges',
+        'fewReplicas',
+        'laggards',
+        'powerLoss',
+        'rowRot',
+      ])
     case 'cachedScans':
       return sharded(withCachedScans, ['swarm', 'shards', 'merges'])
     case 'pairs':
@@ -574,4 +587,5 @@ export const PROFILES: readonly ProfileName[] = [
   'laggards',
   'fences',
   'cachedScans',
+  'sharedStreams',
 ]

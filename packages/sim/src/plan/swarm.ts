@@ -160,6 +160,8 @@ export interface WorkloadOptions {
   readonly compactsNewest?: boolean
   /** Most requests are writes that compare a key in another shard. */
   readonly fences?: boolean
+  /** How many clients keep several watches on one stream. */
+  readonly sharedStreams?: number
   /** At every member one client for each kind of request measures how long it goes without an answer. */
   readonly probes: boolean
   /** Nothing breaks in this run, so every request of those clients has to succeed. They hardly pause. */

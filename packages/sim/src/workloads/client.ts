@@ -115,7 +115,7 @@ export class Client {
         const doubtful =
           outcome.kind === 'fail' && sendings > 1 && (outcome.code === 'refused' || !isJudged(outcome.code))
         // Servers may have sent it again themselves.
-        if (outcome.kind === 'unknown' && outcome.code === 'sessionNotFound') done({ kind: 'unknown' })
+        if (outcome.kind === 'unknown' && outcome.code === 'sessionNotFound') done(outcome)
         else if (outcome.kind !== 'unknown' && !doubtful) done(outcome)
         else if (sendings < SENDINGS_MAX) {
           this.cluster.schedule.after(this.random.int(MILLISECOND, SEND_AGAIN_AFTER_MAX), 'sendAgain', send)

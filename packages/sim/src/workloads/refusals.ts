@@ -1,4 +1,13 @@
-import { decodeReply, decodeShardCommand, leasesOf, type ClientRequest, type LeaseId } from '@kvorum/model'
+import {
+  decodeReply,
+  decodeShardCommand,
+  leasesOf,
+  META_GROUP,
+  type ClientRequest,
+  type LeaseId,
+  type Revision,
+} from '@kvorum/model'
+import { mayBeOld } from '../check/models/kv.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { check } from '../invariants/violation.js'
 import type { Outcome } from './client.js'
@@ -10,18 +19,34 @@ import type { Outcome } from './client.js'
  * To be called when the request is sent. The result checks its outcome.
  */
 export function refusalCheck(
-  { observer, schedule }: Cluster,
+  { observer, schedule, plan, areas }: Cluster,
   request: ClientRequest,
 ): (outcome: Outcome) => void {
   const leases = leasesIn(request)
   const promisedUntil = Math.min(...leases.map(id => observer.leases.promisedUntil(id)))
+  const orders = plan.swarm.cluster.oracle ? [META_GROUP] : areas
+  const known = Math.min(...orders.map(order => observer.agedReads.latest(order)))
   return outcome => {
     const code = outcome.kind === 'fail' ? outcome.code : null
     check(code !== 'crossShard', 'I65', () => ({ request: request.kind, code }))
+    check(code !== 'futureRevision' || revisionIn(request) > known, 'I65', () => ({
+      request: request.kind,
+      code,
+      revision: revisionIn(request),
+      known,
+    }))
     if (leases.length === 0 || !saysLeaseIsGone(outcome)) return
     const mayBeGone = schedule.now >= promisedUntil || leases.some(id => observer.revokesAsked.has(id))
     check(mayBeGone, 'I65', () => ({ request: request.kind, code, leases: leases.join(), promisedUntil }))
   }
+}
+
+/** Infinity if the request names none, or if a member that lags behind may refuse it. */
+function revisionIn(request: ClientRequest): Revision {
+  if (request.kind === 'compact') return request.revision
+  return request.kind === 'read' && request.op.kind === 'range' && !mayBeOld(request)
+    ? request.op.revision
+    : Infinity
 }
 
 function leasesIn(request: ClientRequest): LeaseId[] {

@@ -2,6 +2,7 @@ import { decodeReply, isLendable, leaseId, type LeaseId, type SessionId } from '
 import type { KvRequest } from '../check/models/kv.js'
 import type { Cluster } from '../cluster/cluster.js'
 import type { Random } from '../determinism/random.js'
+import { check } from '../invariants/violation.js'
 import type { Client, Outcome } from './client.js'
 
 /** What a client remembers of its session. */
@@ -38,12 +39,19 @@ export class SessionWorkload {
   }
 
   #send(client: Client, session: OpenSession, done: (outcome: Outcome) => void): void {
-    const { areas, histories } = this.#cluster
+    const { areas, histories, observer, schedule } = this.#cluster
     const group = areas[0]!
     const sequence = ++session.sequence
     // Some acknowledge late, so that the machine keeps more than one answer.
     const acknowledgedBelow = Math.max(1, sequence - client.random.pick([0, 0, 1, 5]))
+    const promisedUntil = observer.leases.promisedUntil(session.lease)
     const ended = (outcome: Outcome): void => {
+      const isGone = outcome.kind !== 'ok' && outcome.code === 'sessionNotFound'
+      check(!isGone || schedule.now >= promisedUntil, 'I65', () => ({
+        code: 'sessionNotFound',
+        lease: `${session.lease}`,
+        promisedUntil,
+      }))
       if (outcome.kind === 'unknown') this.#sessions.delete(client)
       done(outcome)
     }

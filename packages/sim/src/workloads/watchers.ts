@@ -1,32 +1,30 @@
-import {
-  compareBytes,
-  pointRange,
-  prefixRange,
-  utf8,
-  watchResponseBytes,
-  type KeyRange,
-  type WatchCreate,
-  type WatchResponse,
-} from '@kvorum/model'
+import { watchResponseBytes, type WatchCreate, type WatchResponse } from '@kvorum/model'
 import type { Cluster } from '../cluster/cluster.js'
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { WatchValidator } from '../invariants/watches.js'
 import type { SimNode } from '../node/simNode.js'
-import { keyPrefix, type Area } from '../plan/plan.js'
+import type { Area } from '../plan/plan.js'
+import { drawWatch } from './drawWatch.js'
+import { SharedStream } from './sharedStream.js'
 import { watchAs } from './userEdge.js'
 
 /** Clients that watch: from now or from the past, resuming at another node when a stream is lost. */
 export class Watchers {
-  readonly all: readonly Watching[]
+  readonly all: readonly (Watching | SharedStream)[]
 
   constructor(cluster: Cluster) {
-    const { watchers, kinds } = cluster.plan.swarm.workload
+    const { watchers, kinds, sharedStreams = 0 } = cluster.plan.swarm.workload
     const count = kinds.includes('watches') ? Math.max(1, watchers) : Math.min(1, watchers)
-    this.all = Array.from(
+    const single = Array.from(
       { length: count },
       (_, i) => new Watching(cluster, cluster.random.stream(`watcher ${i}`), `watch ${i}`),
     )
+    const shared = Array.from(
+      { length: sharedStreams },
+      (_, i) => new SharedStream(cluster, cluster.random.stream(`stream ${i}`), `stream ${i}`),
+    )
+    this.all = [...single, ...shared]
   }
 
   start(): void {
@@ -104,29 +102,7 @@ export class Watching {
   }
 
   #draw(startRevision: number): WatchCreate {
-    const random = this.#random
-    return {
-      range: this.#range(random),
-      startRevision,
-      progressNotify: random.chance(0.5),
-      noPut: random.chance(0.1),
-      noDelete: random.chance(0.1),
-      prevKv: random.chance(0.5),
-      watchId: 0,
-      fragment: random.chance(0.2),
-    }
-  }
-
-  /** Where there is one order over all shards, also keys of several of them, and of those that come by splits. */
-  #range(random: Random): KeyRange {
-    const { areas, plan } = this.#cluster
-    const key = (area: Area, most: number): Uint8Array => utf8(`${keyPrefix(area)}${random.int(0, most)}`)
-    if (plan.swarm.cluster.wideWatches && random.chance(0.5)) {
-      if (random.chance(0.5)) return prefixRange(utf8('g'))
-      const [start, end] = [key(random.pick(areas), 99), key(random.pick(areas), 99)].sort(compareBytes)
-      return { start: start!, end: Buffer.concat([end!, utf8('x')]) }
-    }
-    return random.chance(0.6) ? prefixRange(utf8(keyPrefix(this.group))) : pointRange(key(this.group, 2))
+    return drawWatch(this.#cluster, this.#random, this.group, startRevision)
   }
 
   #open(): void {
@@ -150,7 +126,7 @@ export class Watching {
     this.progress = 0
     node.sendWatch(stream, {
       kind: 'create',
-      create: watchAs(node, { ...this.#create, startRevision: this.#validator.resumeFrom }),
+      create: watchAs(node, this.#validator.resumed),
     })
   }
 
