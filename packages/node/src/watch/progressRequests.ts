@@ -22,8 +22,7 @@ export function answerProgress(turn: Turn, stream: Stream): void {
   if (stream.waiting.length > 0 && stream.heldBackUntil === null) return
   const watchers = [...stream.watchers.values()]
   want(turn, watchers, stream.progressAt)
-  const revision =
-    watchers.length === 0 ? unwatchedProgress(turn) : Math.min(...watchers.map(one => progressOf(turn, one)))
+  const revision = watchers.length === 0 ? unwatchedProgress(turn) : leastProgress(turn, watchers)
   if (revision < stream.progressAt) return
   // Clients resume from the last progress, so an earlier one would make them repeat events.
   const passed = Math.max(...watchers.map(({ header }) => header))
@@ -37,7 +36,7 @@ export function answerProgress(turn: Turn, stream: Stream): void {
  */
 function holdEventsBack(turn: Turn, stream: Stream, target: Revision): void {
   stream.progressAt = target
-  stream.heldBackUntil = turn.now + turn.state.options.electionTimeoutMs
+  stream.heldBackUntil ??= turn.now + turn.state.options.electionTimeoutMs
   turn.out.again = true
 }
 
@@ -85,11 +84,11 @@ const UNKNOWN = -1
 
 const revisionOf = (turn: Turn, hub: ShardHub): Revision => shardsOf(turn, hub)?.revision ?? UNKNOWN
 
-function progressOf(turn: Turn, watcher: Watcher): Revision {
-  if (isSynced(watcher)) return revisionOf(turn, watcher.shard)
-  return isHeldBack(watcher.stream, watcher.next)
-    ? Math.min(watcher.next - 1, revisionOf(turn, watcher.shard))
-    : UNKNOWN
+function leastProgress(turn: Turn, watchers: readonly Watcher[]): Revision {
+  const behind = watchers.filter(watcher => !isSynced(watcher))
+  if (!behind.every(({ stream, next }) => isHeldBack(stream, next))) return UNKNOWN
+  const hubs = [...new Set(watchers.map(({ shard }) => shard))]
+  return Math.min(...hubs.map(hub => revisionOf(turn, hub)), ...behind.map(({ next }) => next - 1))
 }
 
 function unwatchedProgress(turn: Turn): Revision {
