@@ -446,7 +446,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'sharedStreams',
     draw: 13,
     seeds: [1],
-    breaks: 'I30',
+    breaks: 'I26',
   },
   {
     id: 'M99',
