@@ -1,4 +1,4 @@
-import { compareBytes } from '@kvorum/model'
+import { compareBytes, unpooledCopy } from '@kvorum/model'
 
 const SAMPLE_EVERY = 256
 
@@ -11,7 +11,7 @@ export class BufferedDeletes {
 
   /** A key that the next batch deletes. */
   add(key: Uint8Array): void {
-    if (++this.#count % SAMPLE_EVERY === 0) this.#ofBatch.push(Buffer.from(key))
+    if (++this.#count % SAMPLE_EVERY === 0) this.#ofBatch.push(unpooledCopy(key))
   }
 
   /** That batch is in the log with this number. A new log means a new buffer. */

@@ -89,10 +89,12 @@ export function truncateRows(rows: Rows, index: Index): void {
   if (rows.tail > rows.head && rows.last[rows.tail - 1]! >= index) rows.last[rows.tail - 1] = index - 1
 }
 
-/** Drops rows that lie wholly at or below `index`. */
+/** Drops rows that lie wholly at or below `index`. The columns shrink too, because the group may never be busy again. */
 export function dropRows(rows: Rows, index: Index): void {
   while (rows.head < rows.tail && rows.last[rows.head]! <= index) rows.head++
   if (rows.head === rows.tail) rows.head = rows.tail = 0
+  const capacity = Math.max(CAPACITY_MIN, 2 * rowCount(rows))
+  if (2 * capacity <= rows.first.length) resize(rows, capacity)
 }
 
 export function pushRow(rows: Rows, row: Row): void {
@@ -129,10 +131,15 @@ function setRow(rows: Rows, at: number, row: Row): void {
 
 /** Moves the used rows to the front, into larger columns if more than half of the capacity is in use. */
 function makeRoom(rows: Rows): void {
+  const { length } = rows.first
+  resize(rows, rowCount(rows) * 2 > length ? length * 2 : length)
+}
+
+function resize(rows: Rows, capacity: number): void {
   const used = rowCount(rows)
-  const grown = createRows(used * 2 > rows.first.length ? rows.first.length * 2 : rows.first.length)
-  for (const column of COLUMNS) grown[column].set(rows[column].subarray(rows.head, rows.tail))
-  Object.assign(rows, grown)
+  const resized = createRows(capacity)
+  for (const column of COLUMNS) resized[column].set(rows[column].subarray(rows.head, rows.tail))
+  Object.assign(rows, resized)
   rows.head = 0
   rows.tail = used
 }
