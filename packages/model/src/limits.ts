@@ -151,6 +151,8 @@ export const LIMITS = {
   flushAfterMs: 200,
   /** Recent events kept for watchers that are nearly up to date, per shard. */
   recentEventsBytesMax: 4 * MiB,
+  /** Those of all shards of a node together, and the same again for log entries. A thousand shards could otherwise take 8 GiB. */
+  shardCachesBytesMax: 32 * MiB,
 
   /** Writes that one question to the oracle asks revisions for; the others are in the next one. */
   revisionsPerAskMax: 4_096,

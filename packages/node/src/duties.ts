@@ -35,6 +35,7 @@ import { noticeUnfilled } from './store/repairs.js'
 import { driveOrphans } from './transactions/orphans.js'
 import { tendAlarms } from './upkeep/alarms.js'
 import { driveAutoCompaction } from './upkeep/autoCompaction.js'
+import { keepCacheBudget } from './upkeep/cacheBudget.js'
 import { driveRecounts } from './upkeep/recount.js'
 import { driveChecks } from './upkeep/corruptChecks.js'
 import { isWell, leaveElections, tendSlowness } from './upkeep/slowness.js'
@@ -104,6 +105,7 @@ export function doDuties(turn: Turn): void {
   driveChecks(turn)
   expireStreams(turn)
   keepLogBudget(turn)
+  keepCacheBudget(turn)
   for (const { raft } of share) if (raft !== null) detachOldEntries(raft, turn.wall)
   notifyProgress(turn)
   driveAuthChanges(turn)

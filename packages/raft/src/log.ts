@@ -79,6 +79,7 @@ export function dropPrefix(raft: Raft, index: Index): void {
   assert(term !== null, () => `log ${raft.base.index}..${raft.lastIndex} has no ${index} to begin after`)
   purgeRuns(raft.runs, index, raft.lastIndex)
   cachePurge(raft.cache, index)
+  raft.side = raft.side.filter(entry => entry.index > index)
   raft.base = { index, term }
   trimConfigs(raft, index)
 }
@@ -94,6 +95,14 @@ export function shrinkCache(raft: Raft): void {
   cacheShrink(raft.cache, cacheBytesMax / SPARE_SHARE, Math.min(done, neededAfter(raft)))
   cacheShrink(raft.cache, cacheBytesMax, done)
   cacheShrink(raft.cache, 2 * cacheBytesMax, Math.min(raft.stable, raft.commit))
+}
+
+/**
+ * For an owner with many groups and one budget. Entries that are still to be applied stay: they would be read back at once. A replica
+ * without a state applies nothing.
+ */
+export function limitCache({ cache, stable, applied, commit, lost }: Raft, bytesMax: number): void {
+  cacheShrink(cache, bytesMax, Math.min(stable, lost ? commit : applied))
 }
 
 /** Under heavy load entries leave the cache sooner than this, so they cost no copy. */

@@ -53,7 +53,7 @@ import { refuseWrite, tellRefused } from '../requests/spaceRefusals.js'
 import { driveSwitch } from '../revisions/denseSwitch.js'
 import { revisionEntryApplied, splitEntryApplied, writeAgain } from '../revisions/leaderRevisions.js'
 import { oracleEntryApplied } from '../revisions/oracle.js'
-import { readEntries, resetApplying, type Pending, type Readable } from '../state/applying.js'
+import { readEntries, releaseBatch, resetApplying, type Pending, type Readable } from '../state/applying.js'
 import { keepFoundings } from '../state/groupMachine.js'
 import { oracleTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
@@ -322,6 +322,7 @@ export function driveHidden(turn: Turn, group: Group): void {
 /** Tells everybody who waits for the state machine to get somewhere. */
 function batchApplied(turn: Turn, group: Group): void {
   const { raft, machine } = group
+  releaseBatch(group.applying)
   turn.state.flushing.dirty.add(group)
   if (raft === null || raft.applied >= machine.applied) return
   stepGroup(turn, group, { kind: 'applied', index: machine.applied })

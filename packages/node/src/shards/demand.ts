@@ -3,6 +3,7 @@ import {
   isPoint,
   isPrepare,
   LIMITS,
+  unpooledCopy,
   type ClientRequest,
   type KeyRange,
   type Millis,
@@ -50,7 +51,7 @@ export function noteDemand({ demand, revisions }: Group, request: ClientRequest)
     demand.stride *= 2
   }
   // A copy: the key is a part of a request that may be large.
-  demand.keys.push(Buffer.from(range.start.subarray(0, LIMITS.middleKeyBytesMax)))
+  demand.keys.push(unpooledCopy(range.start.subarray(0, LIMITS.middleKeyBytesMax)))
 }
 
 /** A transaction over several shards counts once in each shard whose keys it locks. So does a write whose lease is elsewhere. */

@@ -151,6 +151,15 @@ export const createApplying = (): Applying => ({
   lacksRightSince: null,
 })
 
+const NO_BATCH: readonly Pending[] = []
+
+/** A finished batch refers to the layers that it was fetched over. Every idle shard would keep its own in memory, long after their flush. */
+export function releaseBatch(applying: Applying): void {
+  if (applying.at < applying.batch.length) return
+  applying.batch = NO_BATCH
+  applying.at = 0
+}
+
 /** The state that it was working on is gone. */
 export function resetApplying(applying: Applying): void {
   Object.assign(applying, createApplying())

@@ -198,6 +198,7 @@ export interface NodeLimits {
   readonly flushRows: number
   readonly flushAfterMs: Millis
   readonly recentEventsBytesMax: number
+  readonly shardCachesBytesMax: number
   readonly catchUpEntries: number
   readonly catchUpBytes: number
   /** Applied entries after which the log's start is purged (etcd: --snapshot-count). */

@@ -43,6 +43,12 @@ export function addRecent(recent: RecentEvents, events: RevisionEvents, bytesMax
   recent.list.push({ events, bytes, at: now })
   recent.uncopied++
   recent.bytes += bytes
+  limitRecent(recent, bytesMax)
+  copyOldest(recent, now, COPIES_PER_ADD)
+}
+
+/** Drops the oldest events until the rest fits. */
+export function limitRecent(recent: RecentEvents, bytesMax: number): void {
   while (recent.bytes > bytesMax && recent.start < recent.list.length) {
     const dropped = recent.list[recent.start]!
     recent.list[recent.start++] = GONE
@@ -53,7 +59,6 @@ export function addRecent(recent: RecentEvents, events: RevisionEvents, bytesMax
     recent.list.splice(0, recent.start)
     recent.start = 0
   }
-  copyOldest(recent, now)
 }
 
 /** Under heavy load events are dropped sooner than this, so they cost no copy. */
@@ -63,18 +68,21 @@ const COPIES_PER_ADD = 4
 
 /**
  * Keys and values are views of larger buffers, such as the 8 KiB blocks of Node's pool. With few writes between many reads,
- * every event would keep a block of its own alive, and the list would take sixty times the bytes that it counts.
+ * every event would keep a block of its own alive, and the list would take sixty times the bytes that it counts. Returns how many
+ * revisions were copied.
  */
-function copyOldest(recent: RecentEvents, now: Millis): void {
+export function copyOldest(recent: RecentEvents, now: Millis, copiesMax: number): number {
   const { list } = recent
   recent.uncopied = Math.min(recent.uncopied, list.length - recent.start)
-  for (let left = COPIES_PER_ADD; left > 0 && recent.uncopied > 0; left--) {
+  let copies = 0
+  for (; copies < copiesMax && recent.uncopied > 0; copies++) {
     const index = list.length - recent.uncopied
     const { events, bytes, at } = list[index]!
-    if (now - at < COPY_AFTER_MS) return
+    if (now - at < COPY_AFTER_MS) break
     list[index] = { events: copyOf(events), bytes, at }
     recent.uncopied--
   }
+  return copies
 }
 
 const copyOf = ({ revision, events }: RevisionEvents): RevisionEvents => ({

@@ -104,6 +104,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       flushRows: LIMITS.flushRows,
       flushAfterMs: own.pick([5, 50, 200]),
       recentEventsBytesMax: own.pick([1, 2_000, 1_000_000]),
+      shardCachesBytesMax: tuning.shardCachesBytesMax ?? LIMITS.shardCachesBytesMax,
       catchUpEntries: tuning.keepEntries,
       catchUpBytes: own.pick([2_000, 50_000, Infinity]),
       snapshotEntries: tuning.snapshotEvery,

@@ -1,0 +1,47 @@
+import { limitCache, type Raft } from '@kvorum/raft'
+import type { NodeState, Turn } from '../state/state.js'
+import { fairShare } from '../store/logBudget.js'
+import { copyOldest, limitRecent, type RecentEvents } from '../watch/recent.js'
+
+/**
+ * Each replica keeps log entries in memory for its followers, and each hub keeps events for its watchers. Their own limits would add
+ * up to gigabytes with many shards, so each kind also has a budget for the whole node. The largest are cut first, and whoever needs
+ * what was cut reads it from disk. Part of the duties.
+ */
+export function keepCacheBudget({ state, now }: Turn): void {
+  const budget = state.options.limits.shardCachesBytesMax
+  const recents = recentsOf(state)
+  cutToBudget(raftsOf(state), budget, ({ cache }) => cache.bytes, limitCache)
+  cutToBudget(recents, budget, ({ bytes }) => bytes, limitRecent)
+  let copies = COPIES_MAX
+  for (const recent of recents) copies -= copyOldest(recent, now, copies)
+}
+
+/** For hubs that get no further events, and so copy nothing themselves. Few enough to keep the turn short. */
+const COPIES_MAX = 128
+
+function cutToBudget<Cache>(
+  caches: readonly Cache[],
+  budget: number,
+  bytesOf: (cache: Cache) => number,
+  limit: (cache: Cache, bytesMax: number) => void,
+): void {
+  if (caches.reduce((sum, cache) => sum + bytesOf(cache), 0) <= budget) return
+  const bytesMax = fairShare(caches.map(bytesOf), budget)
+  for (const cache of caches) limit(cache, bytesMax)
+}
+
+/** Replicas that have moved away keep their log, in case the shard comes back. */
+function raftsOf({ groups, replicas }: NodeState): Raft[] {
+  const rafts: Raft[] = []
+  for (const { raft } of groups.values()) if (raft !== null) rafts.push(raft)
+  for (const { group } of replicas.retired.values()) if (group?.raft) rafts.push(group.raft)
+  return rafts
+}
+
+function recentsOf({ hub }: NodeState): RecentEvents[] {
+  const recents: RecentEvents[] = []
+  for (const hubs of [hub.shards, hub.merged, hub.remote.hubs])
+    for (const { recent } of hubs.values()) if (recent.bytes > 0) recents.push(recent)
+  return recents
+}
