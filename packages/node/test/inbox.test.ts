@@ -129,3 +129,14 @@ t.test('news that a peer has gone or restarted pass none of its requests', async
     t.equal(turnsOf(inbox, TURN).flat().at(-1), namesOf([input])[0])
   }
 })
+
+t.test('receipts for the responses of a watch stream are added up until a turn takes them', async t => {
+  const receipt = (stream: number, bytes: number): Input => ({ kind: 'watchConsumed', stream, bytes })
+  const inbox = new Inbox()
+  for (const id of ids(CROWD)) inbox.put(receipt(id % 2, 2))
+  const first = inbox.take(1)
+  for (const stream of [0, 1]) inbox.put(receipt(stream, 5))
+  t.strictSame(first, [receipt(0, CROWD)])
+  t.strictSame(inbox.take(TURN), [receipt(1, CROWD + 5), receipt(0, 5)])
+  t.equal(inbox.length, 0)
+})

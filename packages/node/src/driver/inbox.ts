@@ -1,4 +1,4 @@
-import { LIMITS, Queue } from '@kvorum/model'
+import { LIMITS, Queue, type StreamId } from '@kvorum/model'
 import type { Input, Parcel } from '../state/types.js'
 import { weightOf, weightOfOne } from './inputWeight.js'
 
@@ -12,6 +12,8 @@ const HELD_SHARE_MIN = 1 / 4
 export class Inbox {
   readonly #next = new Line()
   readonly #held = new Line()
+  /** At most one waits for each stream. One for every watch response would make writes queue behind thousands of them. */
+  readonly #receipts = new Map<StreamId, Receipt>()
 
   get length(): number {
     return this.#next.length + this.#held.length
@@ -23,6 +25,7 @@ export class Inbox {
   }
 
   put(input: Input): void {
+    if (input.kind === 'watchConsumed') return this.#addReceipt(input)
     if (this.#held.length === 0 && this.#next.weight + weightOf(input) <= LIMITS.turnInputsMax)
       return this.#next.push(input)
     if (changesPeer(input)) {
@@ -35,7 +38,20 @@ export class Inbox {
   /** The first of them, until they weigh `max`. What does not fit of a frame stays in front. */
   take(max: number): readonly Input[] {
     if (this.#held.length > 0) this.#letIn(Math.max(max - this.#next.weight, Math.ceil(max * HELD_SHARE_MIN)))
-    return this.#next.take(max)
+    const taken = this.#next.take(max)
+    if (this.#receipts.size > 0)
+      for (const input of taken) if (input.kind === 'watchConsumed') this.#receipts.delete(input.stream)
+    return taken
+  }
+
+  #addReceipt({ kind, stream, bytes }: Receipt): void {
+    const waiting = this.#receipts.get(stream)
+    if (waiting !== undefined) waiting.bytes += bytes
+    else {
+      const receipt = { kind, stream, bytes }
+      this.#receipts.set(stream, receipt)
+      this.#next.push(receipt)
+    }
   }
 
   #divide(frame: Frame): void {
@@ -48,6 +64,12 @@ export class Inbox {
   #letIn(weight: number): void {
     for (const input of this.#held.take(weight)) this.#next.push(input)
   }
+}
+
+interface Receipt {
+  readonly kind: 'watchConsumed'
+  readonly stream: StreamId
+  bytes: number
 }
 
 type Frame = Extract<Input, { kind: 'parcels' }>
