@@ -267,9 +267,11 @@ export const LIMITS = {
   /** Snapshot files of clients at a time: each takes the room of the data on disk until it has been fetched. */
   snapshotsMax: 2,
 
-  /** Watch responses waiting for one slow client before its watches are cancelled... */
+  /** Watch responses waiting for one slow client before its watches pause... */
   watchQueueBytesMax: 16 * MiB,
-  /** ...and watchers on one stream. */
+  /** ...and for all clients of a node. A hundred that stall together would otherwise take gigabytes. */
+  watchBacklogBytesMax: 64 * MiB,
+  /** Watchers on one stream. */
   watchersPerStreamMax: 10_000,
   /** Watchers of the same shards that catch up each by itself. If there are more, they share what is read... */
   loneCatchUpsMax: 8,

@@ -56,7 +56,8 @@ import { heardSlow } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
 import { nextAskOfWatchers } from './watch/asking.js'
 import { hasNews } from './watch/news.js'
-import { closeStream, consumed, driveWatchers, openStream, receiveWatch } from './watch/watchers.js'
+import { consumed } from './watch/backlog.js'
+import { closeStream, driveWatchers, openStream, receiveWatch } from './watch/watchers.js'
 import { nextPooledAsk, sendPooledAsks } from './revisions/pooledAsks.js'
 
 /**

@@ -208,6 +208,7 @@ export interface NodeLimits {
   readonly keptLogBytesMax: number
   readonly snapshotChunkBytes: number
   readonly watchQueueBytesMax: number
+  readonly watchBacklogBytesMax: number
   readonly snapshotPageRowsMax: number
   readonly pageBytesMax: number
 }

@@ -34,6 +34,8 @@ import type { Sweep } from './sharedCatchUp.js'
  */
 export interface Hub {
   readonly streams: Map<StreamId, Stream>
+  /** Of all streams together. */
+  queuedBytes: number
   /** The streams that wait for an answer. A turn looks at no others. */
   readonly unanswered: Set<Stream>
   /** The watchers that want progress notifications, in the order of `lastSentAt`. A heartbeat looks only at those that are due. */
@@ -147,6 +149,7 @@ export interface Watcher {
 
 export const createHub = (): Hub => ({
   streams: new Map(),
+  queuedBytes: 0,
   unanswered: new Set(),
   notified: new Set(),
   shards: new Map(),

@@ -10,6 +10,7 @@ import {
 } from '@kvorum/model'
 import { termOf } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
+import { queued } from './backlog.js'
 import {
   addBehind,
   isHeldBack,
@@ -130,8 +131,7 @@ export function sendEvents(
 }
 
 export function respond(turn: Turn, stream: Stream, response: WatchResponse): void {
-  stream.queuedBytes += watchResponseBytes(response)
-  if (stream.queuedBytes >= turn.state.options.limits.watchQueueBytesMax) stream.isFull = true
+  queued(turn, stream, watchResponseBytes(response))
   turn.out.watch.push({ stream: stream.id, response })
 }
 

@@ -20,7 +20,6 @@ import {
   isUnused,
   park,
   removeWatcher,
-  resume,
   syncedWatchers,
   type ShardHub,
   type Stream,
@@ -68,21 +67,9 @@ export function closeStream(turn: Turn, id: StreamId): void {
   const stream = turn.state.hub.streams.get(id)
   if (stream === undefined) return
   for (const watcher of [...stream.watchers.values()]) removeWatcher(turn, watcher)
+  turn.state.hub.queuedBytes -= stream.queuedBytes
   turn.state.hub.streams.delete(id)
   turn.state.hub.unanswered.delete(stream)
-}
-
-/**
- * A full stream gets events again when its queue is down to this share of the bound. With room for one response only, a whole page of
- * the history would be read for each.
- */
-const REFILL_SHARE = 0.75
-
-export function consumed(turn: Turn, id: StreamId, bytes: number): void {
-  const stream = turn.state.hub.streams.get(id)
-  if (stream === undefined) return
-  stream.queuedBytes = Math.max(0, stream.queuedBytes - bytes)
-  if (stream.queuedBytes <= REFILL_SHARE * turn.state.options.limits.watchQueueBytesMax) resume(stream)
 }
 
 export function receiveWatch(turn: Turn, id: StreamId, request: WatchRequest): void {

@@ -3,16 +3,27 @@ import type { NodeState } from '@kvorum/node'
 import type { Raft } from '@kvorum/raft'
 import { check } from './violation.js'
 
+/** A wrong total of watch responses stays wrong, so it need not be checked in every turn. */
+const RECOUNT_EVERY = 101
+
 /** I58: work that cannot be done yet is refused or held back, and never piles up beyond the configured limits. */
 export class Backpressure {
   /** Commands that each leader has accepted and not committed, counted here and not taken from its own figure. */
   readonly #uncommitted = new WeakMap<Raft, readonly Entry[]>()
+  #turns = 0
 
   /** After a turn of any node. */
-  node({ calls, options }: NodeState): void {
+  node({ calls, hub, options }: NodeState): void {
     const requests = calls.byRequest.size
     const limit = options.limits.pendingRequestsMax
     check(requests <= limit, 'I58', () => ({ member: options.name, requests, limit }))
+    if (++this.#turns % RECOUNT_EVERY !== 0) return
+    const queued = [...hub.streams.values()].reduce((sum, { queuedBytes }) => sum + queuedBytes, 0)
+    check(queued === hub.queuedBytes, 'I58', () => ({
+      member: options.name,
+      queued,
+      counted: hub.queuedBytes,
+    }))
   }
 
   /** After a turn of a leader, with the entries that it appended. */

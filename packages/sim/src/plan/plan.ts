@@ -112,6 +112,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       keptLogBytesMax: tuning.keptLogBytesMax ?? LIMITS.keptLogBytesMax,
       snapshotChunkBytes: Math.max(500, tuning.snapshotChunkBytes),
       watchQueueBytesMax: own.pick([300, 5_000, 1_000_000]),
+      watchBacklogBytesMax: tuning.watchBacklogBytesMax ?? LIMITS.watchBacklogBytesMax,
       snapshotPageRowsMax: tuning.pageRowsMax,
       pageBytesMax: tuning.pageBytesMax,
     },

@@ -5,6 +5,7 @@ import { withFewReplicas } from './fewReplicas.js'
 import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
 import { withSharedStreams } from './sharedStreams.js'
+import { withTightMemory } from './tightMemory.js'
 import { withHotShards } from './hotShards.js'
 import {
   withBrokenClocks,
@@ -46,54 +47,7 @@ import { drawSomeUpkeep } from './swarmUpkeep.js'
  * Which faults a run concentrates on. `swarm` is the draw as it is; the others make one kind of mistake likely
  * within a short run, for the mutants that need it.
  */
-export type ProfileName =
-  | 'swarm'
-  | 'calm'
-  | 'elections'
-  | 'powerLoss'
-  | 'fullDisks'
-  | 'partitions'
-  | 'delays'
-  | 'bitRot'
-  | 'rowRot'
-  | 'members'
-  | 'beats'
-  | 'shards'
-  | 'moves'
-  | 'deposed'
-  | 'upgrades'
-  | 'upkeep'
-  | 'links'
-  | 'blackouts'
-  | 'sessions'
-  | 'shardDisks'
-  | 'shardClocks'
-  | 'shardUpgrades'
-  | 'merges'
-  | 'pairs'
-  | 'pairMerges'
-  | 'resends'
-  | 'expiries'
-  | 'slowStores'
-  | 'shortLogs'
-  | 'catchUps'
-  | 'faultless'
-  | 'busy'
-  | 'handovers'
-  | 'shardUsers'
-  | 'shardQuota'
-  | 'crowds'
-  | 'hotShards'
-  | 'laggards'
-  /** Many transactions across shards read the same few keys, which others write. */
-  | 'fences'
-  /** Pages of the state store end early, as those from the scan cache do. */
-  | 'cachedScans'
-  /** Several watches share a stream, whose client keeps asking for their progress. */
-  | 'sharedStreams'
-  | 'fewReplicas'
-  | 'stalls'
-  | 'overload'
+export type ProfileName = (typeof PROFILES)[number]
 
 const CALM: FaultOptions = {
   links: CALM_LINK,
@@ -386,6 +340,8 @@ export function applyProfile(
         'powerLoss',
         'rowRot',
       ])
+    case 'tightMemory':
+      return sharded(withTightMemory, ['shards', 'moves', 'merges', 'crowds', 'sharedStreams', 'shardDisks'])
     case 'cachedScans':
       return sharded(withCachedScans, ['swarm', 'shards', 'merges'])
     case 'pairs':
@@ -543,7 +499,7 @@ export function applyProfile(
   }
 }
 
-export const PROFILES: readonly ProfileName[] = [
+export const PROFILES = [
   'swarm',
   'calm',
   'elections',
@@ -588,4 +544,5 @@ export const PROFILES: readonly ProfileName[] = [
   'fences',
   'cachedScans',
   'sharedStreams',
-]
+  'tightMemory',
+] as const

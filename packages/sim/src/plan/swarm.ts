@@ -100,6 +100,7 @@ export interface TuningOptions {
   readonly keepEntries: number
   /** Of the logs of all groups of a node together; absent: as in production. */
   readonly keptLogBytesMax?: number
+  readonly watchBacklogBytesMax?: number
   readonly shardCachesBytesMax?: number
   readonly segmentBytes: number
   readonly appendBytesMax: number
