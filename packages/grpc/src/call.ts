@@ -134,6 +134,11 @@ export class Call implements MessageSink {
     this.writeParts([prefixOf(message.length), message], taken)
   }
 
+  /** One message of `length` bytes. Its pieces are not copied until the client has room for them. */
+  writePieces(length: number, pieces: readonly Uint8Array[], taken: () => void): void {
+    this.writeParts([prefixOf(length), ...pieces], taken)
+  }
+
   /** The first part of a message of `length` bytes; `writeParts` brings the rest. */
   begin(length: number): void {
     this.writeParts([prefixOf(length)], null)

@@ -50,8 +50,7 @@ export function answerEncoder(identity: Identity): AnswerEncoder {
     watch(response) {
       if (response.kind !== 'events') return watch.encode(toWatchResponse(identity, response))
       const out = new WireWriter(64 + eventsBytes(response.events))
-      for (let i = response.events.length - 1; i >= 0; i--)
-        nested(out, 11, () => writeEvent(out, response.events[i]!))
+      writeEvents(out, response.events)
       writeCount(out, 7, response.fragment ? 1 : 0)
       if (response.watchId !== 0) {
         out.count(response.watchId)
@@ -185,6 +184,17 @@ export function encodePairs(pairs: readonly KeyValue[]): Uint8Array[] {
 function copiedBytes(pairs: readonly KeyValue[]): number {
   const from = pairs.findLastIndex(({ value }) => value.length >= PASSED_BYTES_MIN)
   return pairsBytes(from < 0 ? pairs : pairs.slice(from + 1)) + PAIR_OVERHEAD
+}
+
+/** Only the events of a WatchResponse. They are its last field, so they can follow a response that was encoded without them. */
+export function encodeEvents(events: readonly WatchEvent[]): Uint8Array {
+  const out = new WireWriter(eventsBytes(events))
+  writeEvents(out, events)
+  return out.finish()
+}
+
+function writeEvents(out: WireWriter, events: readonly WatchEvent[]): void {
+  for (let i = events.length - 1; i >= 0; i--) nested(out, 11, () => writeEvent(out, events[i]!))
 }
 
 function writeEvent(out: WireWriter, event: WatchEvent): void {

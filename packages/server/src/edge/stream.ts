@@ -16,6 +16,8 @@ export interface StreamWire {
   readonly decode: (input: unknown) => unknown
   /** Writes one message; `taken` when it has been passed on. */
   readonly write: (response: unknown, taken: () => void) => void
+  /** The same for the pieces of a message in protobuf. */
+  readonly writeEncoded?: (pieces: readonly Uint8Array[], taken: () => void) => void
   readonly end: (error: KvError | null) => void
   readonly flow: (reading: boolean) => void
 }
@@ -57,17 +59,20 @@ export function openStream(edge: Edge, rpc: AnyStream, wire: StreamWire): OpenSt
   }
   let release = (): void => {}
   let handler: StreamIn<unknown> | null = null
+  const send = (write: () => void): void => {
+    if (over) return
+    metrics.calls.message(rpc.labels, 'sent')
+    // Watch responses are sent from within the node's turn, where an exception would stop the node.
+    try {
+      write()
+    } catch (error) {
+      end(isTooLong(error) ? refuse('responseTooLarge').error : failure(edge, rpc.name, error).error)
+    }
+  }
+  const { writeEncoded } = wire
   const out: StreamOut<unknown> = {
-    send: (response, taken = () => {}) => {
-      if (over) return
-      metrics.calls.message(rpc.labels, 'sent')
-      // Watch responses are sent from within the node's turn, where an exception would stop the node.
-      try {
-        wire.write(response, taken)
-      } catch (error) {
-        end(isTooLong(error) ? refuse('responseTooLarge').error : failure(edge, rpc.name, error).error)
-      }
-    },
+    send: (response, taken = () => {}) => send(() => wire.write(response, taken)),
+    sendEncoded: writeEncoded && ((encode, taken = () => {}) => send(() => writeEncoded(encode(), taken))),
     end: error => end(error ?? null),
     flow: reading => {
       if (!over) wire.flow(reading)

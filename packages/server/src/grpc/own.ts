@@ -185,6 +185,11 @@ function streamingCall(
       edge.metrics.calls.sent(bytes.length)
       call.write(bytes, taken)
     },
+    writeEncoded: (pieces, taken) => {
+      const length = pieces.reduce((sum, piece) => sum + piece.length, 0)
+      edge.metrics.calls.sent(length)
+      call.writePieces(length, pieces, taken)
+    },
     end: error => (error === null ? call.end() : call.refuse(statusOf(error))),
     flow: reading => call.flow(reading),
   }

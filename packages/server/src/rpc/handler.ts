@@ -49,6 +49,8 @@ export type Unary<Name extends RpcName> = (
 export interface StreamOut<Response> {
   /** `taken` runs when the transport has passed the message on. */
   send(response: Response, taken?: () => void): void
+  /** The same for a message in protobuf, whose pieces may be shared. Absent if the transport encodes messages itself. */
+  readonly sendEncoded?: ((encode: () => readonly Uint8Array[], taken?: () => void) => void) | undefined
   /** No more messages; an error becomes the status of the call. Later calls have no effect. */
   end(error?: KvError): void
   /** Whether to go on reading what the client sends. */

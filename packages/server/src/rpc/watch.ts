@@ -1,8 +1,9 @@
 import { LIMITS, refuse, watchResponseBytes } from '@kvorum/model'
 import type { WatchEvent, WatchResponse } from '@kvorum/model'
-import { toWatchRequest, toWatchResponse } from '@kvorum/protocol'
+import { toWatchRequest, toWatchResponse, type Init, type pb } from '@kvorum/protocol'
 import { identity, termFloor, type Edge } from '../edge/edge.js'
-import type { Streaming } from './handler.js'
+import type { Streaming, StreamOut } from './handler.js'
+import { encodeShared } from './sharedEvents.js'
 
 /** What the edge remembers of one watch stream; the watches themselves live in the node's hub. */
 interface WatchState {
@@ -34,6 +35,11 @@ export const watch: Streaming<'etcdserverpb.Watch/Watch'> = (edge, out) => {
     state.waitingEvents += events
     edge.state.pendingEvents += events
   }
+  const whenTaken = (share: 'events' | 'others', bytes: number, events: number) => (): void => {
+    state.waitingBytes[share] -= bytes
+    if (state.waitingEvents > 0) waiting(-events)
+    stream.consumed(bytes)
+  }
   const deliver = (response: WatchResponse): void => {
     const share = response.kind === 'events' ? 'events' : 'others'
     if (state.waitingBytes[share] > LIMITS.watchQueueBytesMax) return out.end(refuse('tooManyRequests').error)
@@ -42,15 +48,7 @@ export const watch: Streaming<'etcdserverpb.Watch/Watch'> = (edge, out) => {
     const events = response.kind === 'events' ? response.events.length : 0
     state.waitingBytes[share] += bytes
     waiting(events)
-    const pieces = fragments(response, edge.limits.requestBytesMax)
-    pieces.forEach((piece, at) => {
-      const taken = (): void => {
-        state.waitingBytes[share] -= bytes
-        if (state.waitingEvents > 0) waiting(-events)
-        stream.consumed(bytes)
-      }
-      out.send(messageOf(edge, piece), at === pieces.length - 1 ? taken : undefined)
-    })
+    send(edge, out, response, whenTaken(share, bytes, events))
     reap()
   }
   /** The client has closed its side and nothing is left that could be sent: end ours too. */
@@ -88,11 +86,28 @@ function note(state: WatchState, response: WatchResponse): void {
   if (response.kind === 'created' || response.kind === 'refused') state.creating--
 }
 
-const messageOf = (edge: Edge, response: WatchResponse) =>
-  toWatchResponse(identity(edge), {
-    ...response,
-    header: { revision: response.header.revision, term: termFloor(edge, response.header.term) },
-  })
+function send(
+  edge: Edge,
+  out: StreamOut<Init<pb.WatchResponse>>,
+  response: WatchResponse,
+  taken: () => void,
+): void {
+  const header = { revision: response.header.revision, term: termFloor(edge, response.header.term) }
+  const pieces = fragments({ ...response, header }, edge.limits.requestBytesMax)
+  for (const piece of pieces) {
+    const told = piece === pieces.at(-1) ? taken : undefined
+    if (out.sendEncoded === undefined) out.send(toWatchResponse(identity(edge), piece), told)
+    else out.sendEncoded(() => encode(edge, piece), told)
+  }
+}
+
+/** Smaller responses are cheaper to encode again than to share. */
+const SHARED_BYTES_MIN = 1_024
+
+const encode = ({ answers }: Edge, response: WatchResponse): Uint8Array[] =>
+  response.kind !== 'events' || watchResponseBytes(response) < SHARED_BYTES_MIN
+    ? [answers.watch(response)]
+    : [answers.watch({ ...response, events: [] }), encodeShared(response.events)]
 
 /**
  * What becomes of a response on the wire. One for a watch that takes fragments is cut into pieces of at most
