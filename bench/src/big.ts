@@ -4,7 +4,9 @@ import { longHistory } from './big/history.js'
 import { manyKeys } from './big/keys.js'
 import { manyLeases } from './big/leases.js'
 import { longLogs } from './big/logs.js'
+import { outage } from './big/outage.js'
 import { quietWatchers } from './big/quietWatchers.js'
+import { stalledWatchers } from './big/stalledWatchers.js'
 import { manyWatchers } from './big/watchers.js'
 import { wideWatch } from './big/wideWatch.js'
 import { Clusters } from './clusters.js'
@@ -13,15 +15,17 @@ import { positive } from './options.js'
 
 /** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers, prefixes, shards, leases, deletions, history or logs
+  --only NAME        keys, watchers, stalled, prefixes, shards, leases, deletions, history, outage or logs
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
+  --stalled N        watchers that do not read, compared with a tenth of them and with none (1000)
   --prefixes N       with a watcher each, compared with a tenth of them (10000)
   --shards N         that one watcher covers, compared with a tenth of them (1000)
   --leases N         that end within a second, compared with a tenth of them (100000)
   --deletions N      keys that are deleted and compacted, next to a few others (300000)
   --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)
+  --outage N         shards that are written while a member is down, compared with a tenth (300)
   --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)`
 
 const { values } = parseArgs({
@@ -29,11 +33,13 @@ const { values } = parseArgs({
     only: { type: 'string' },
     keys: { type: 'string', default: '10000000' },
     watchers: { type: 'string', default: '10000' },
+    stalled: { type: 'string', default: '1000' },
     prefixes: { type: 'string', default: '10000' },
     shards: { type: 'string', default: '1000' },
     leases: { type: 'string', default: '100000' },
     deletions: { type: 'string', default: '300000' },
     history: { type: 'string', default: '500000' },
+    outage: { type: 'string', default: '300' },
     logs: { type: 'string', default: '600000' },
     'distinct-values': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -41,11 +47,13 @@ const { values } = parseArgs({
 })
 const TRIALS = {
   watchers: manyWatchers,
+  stalled: stalledWatchers,
   prefixes: quietWatchers,
   shards: wideWatch,
   leases: manyLeases,
   deletions: manyDeletions,
   history: longHistory,
+  outage,
   logs: longLogs,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
 }
