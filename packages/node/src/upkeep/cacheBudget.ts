@@ -1,3 +1,4 @@
+import type { Millis } from '@kvorum/model'
 import { limitCache, type Raft } from '@kvorum/raft'
 import type { NodeState, Turn } from '../state/state.js'
 import { fairShare } from '../store/logBudget.js'
@@ -13,12 +14,20 @@ export function keepCacheBudget({ state, now }: Turn): void {
   const recents = recentsOf(state)
   cutToBudget(raftsOf(state), budget, ({ cache }) => cache.bytes, limitCache)
   cutToBudget(recents, budget, ({ bytes }) => bytes, limitRecent)
-  let copies = COPIES_MAX
-  for (const recent of recents) copies -= copyOldest(recent, now, copies)
+  copyOldEvents(recents, now)
 }
 
-/** For hubs that get no further events, and so copy nothing themselves. Few enough to keep the turn short. */
-const COPIES_MAX = 128
+/** Little enough to keep the turn short. */
+const COPIED_BYTES_MAX = 64 * 1024
+
+/** For hubs that get no further events, and so copy nothing themselves. */
+function copyOldEvents(recents: readonly RecentEvents[], now: Millis): void {
+  for (let at = 0, left = COPIED_BYTES_MAX; at < recents.length && left > 0;) {
+    const bytes = copyOldest(recents[at]!, now)
+    if (bytes === 0) at++
+    left -= bytes
+  }
+}
 
 function cutToBudget<Cache>(
   caches: readonly Cache[],

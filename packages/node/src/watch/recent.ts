@@ -44,7 +44,7 @@ export function addRecent(recent: RecentEvents, events: RevisionEvents, bytesMax
   recent.uncopied++
   recent.bytes += bytes
   limitRecent(recent, bytesMax)
-  copyOldest(recent, now, COPIES_PER_ADD)
+  for (let left = COPIES_PER_ADD; left > 0; left--) if (copyOldest(recent, now) === 0) break
 }
 
 /** Drops the oldest events until the rest fits. */
@@ -68,21 +68,19 @@ const COPIES_PER_ADD = 4
 
 /**
  * Keys and values are views of larger buffers, such as the 8 KiB blocks of Node's pool. With few writes between many reads,
- * every event would keep a block of its own alive, and the list would take sixty times the bytes that it counts. Returns how many
- * revisions were copied.
+ * every event would keep a block of its own alive, and the list would take sixty times the bytes that it counts. Copies one
+ * revision, and returns its bytes; 0 if none is due.
  */
-export function copyOldest(recent: RecentEvents, now: Millis, copiesMax: number): number {
+export function copyOldest(recent: RecentEvents, now: Millis): number {
   const { list } = recent
   recent.uncopied = Math.min(recent.uncopied, list.length - recent.start)
-  let copies = 0
-  for (; copies < copiesMax && recent.uncopied > 0; copies++) {
-    const index = list.length - recent.uncopied
-    const { events, bytes, at } = list[index]!
-    if (now - at < COPY_AFTER_MS) break
-    list[index] = { events: copyOf(events), bytes, at }
-    recent.uncopied--
-  }
-  return copies
+  if (recent.uncopied === 0) return 0
+  const index = list.length - recent.uncopied
+  const { events, bytes, at } = list[index]!
+  if (now - at < COPY_AFTER_MS) return 0
+  list[index] = { events: copyOf(events), bytes, at }
+  recent.uncopied--
+  return bytes
 }
 
 const copyOf = ({ revision, events }: RevisionEvents): RevisionEvents => ({
