@@ -28,6 +28,8 @@ export function tendAbsorbed(turn: Turn): void {
   }
   for (const [id, { waiting }] of state.remotes)
     if (waiting.length === 0 && isAbsorbed(state, id)) state.remotes.delete(id)
+  const { askedUntil } = state.authFences
+  for (const [id, until] of askedUntil) if (until <= turn.now && isAbsorbed(state, id)) askedUntil.delete(id)
 }
 
 /** The replica before it may still have the merge ahead in its log. */
