@@ -41,6 +41,7 @@ export { createOperationCounts, type OperationCounts } from './state/operationCo
 export { guardRefusal, mayBeRefused, spaceWanted, versionCharge } from './state/quota.js'
 export { claim, toKeep, type Claim } from './state/sessions.js'
 
+export { hashOf } from './rows/rowBytes.js'
 export { hashKv, type KvHash } from './reads/hash.js'
 export { type History, type HistoryLimits, type HistoryOptions, readHistory } from './reads/history.js'
 export { measureShard, type Measured } from './reads/measure.js'

@@ -498,6 +498,12 @@ export function writeOp(out: ByteWriter, op: Op): void {
   }
 }
 
+export function encodeOp(op: Op): Uint8Array {
+  const out = new ByteWriter()
+  writeOp(out, op)
+  return out.finish()
+}
+
 export function readOp(input: ByteReader, depth: number): Op {
   if (depth > TXN_DEPTH_MAX) throw new MalformedError('transaction nested too deeply')
   const kind = input.u8()

@@ -90,6 +90,8 @@ export class HeldStateLost extends Error {
 export interface Asker {
   /** Noted by the node. */
   askedAt: Millis
+  /** A read may be answered with `DEFERRED`. */
+  readonly deferrable?: boolean
   /** `times`: where the time went; null: the node does not say. */
   answered(result: ClientResult, times: StageTimes | null): void
 }
@@ -100,6 +102,8 @@ export interface RequestOptions {
   readonly signal?: AbortSignal
   /** Where the time that the request takes is added, before it is answered. */
   readonly stages?: StageTimes
+  /** A read may be answered with `DEFERRED`. */
+  readonly deferrable?: boolean
 }
 
 export interface WatchStream {

@@ -40,6 +40,28 @@ export const LIMITS = {
   answerBytesKeptMax: 256 * MiB,
   /** Milliseconds after which a client that takes nothing has no pages kept for it where others need the room. */
   answerIdleMs: 5_000,
+  /** Requests and reads of these sizes or more wait their turn in a burst. Smaller ones pass them. */
+  largeRequestBytes: 8 * KiB,
+  largeReadBytes: 64 * KiB,
+  /** Reads that scan the state store at a time, and large ones among them. With thousands, all would time out together. */
+  scanningReadsMax: 64,
+  largeReadsMax: 16,
+  /** Rows of large reads that one turn decodes before it defers further ones. */
+  turnLargeReadBytesMax: 2 * MiB,
+  /** Large responses to reads that are not sent yet: of all clients, and of one connection. A burst would take gigabytes. */
+  responsesBytesMax: 64 * MiB,
+  connectionResponsesBytesMax: 64 * MiB,
+  /** Results that are kept for queued reads. The others are read again when their turn comes. */
+  keptResultsBytesMax: 64 * MiB,
+  /** Later pages of large ranges that are kept for other clients of the same burst. */
+  sharedPagesBytesMax: 64 * MiB,
+  /** How long a large read is queued at most, if its client has no earlier deadline. */
+  largeReadWaitMs: 60_000,
+  /** Large requests that are being received or carried out. Every small write queues behind them. */
+  uploadsBytesMax: 16 * MiB,
+  /** After this long, a large message no longer holds up those of other clients. */
+  slowResponseMs: 1_000,
+  slowUploadMs: 3_000,
   /** The largest message that clients of gRPC can be told to take, and the largest that etcd sends. */
   messageBytesMax: 2 ** 31 - 1,
   /** Seconds. etcd's bound, about 285 years. */

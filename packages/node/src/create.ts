@@ -19,6 +19,7 @@ import { emptyGroup, failsClosed } from './replicas/groups.js'
 import { createCurrentReads } from './reads/currentReads.js'
 import { createOwnWrites } from './reads/ownWrites.js'
 import { createRecentRevision } from './reads/recentRevision.js'
+import { createStoreReads } from './reads/storeReads.js'
 import { createReplicas } from './replicas/replicaRecords.js'
 import { startWithoutState } from './replicas/withoutState.js'
 import { createBalancing } from './shards/balanceView.js'
@@ -98,6 +99,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     ownWrites: createOwnWrites(),
     holds: [],
     recent: createRecentRevision(),
+    storeReads: createStoreReads(),
     currentReads: createCurrentReads(),
     nextId: firstIdOf(initial.identity.boot),
     seen: createSeen(),

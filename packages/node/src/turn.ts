@@ -36,6 +36,7 @@ import { askCurrent } from './reads/currentReads.js'
 import { holdState, openHolds } from './reads/holds.js'
 import { driveOwnWrites } from './reads/ownWrites.js'
 import { driveStandings } from './reads/standing.js'
+import { driveStoreReads } from './reads/storeReads.js'
 import { receiveChunk } from './replicas/snapshotInstall.js'
 import { openSources, receivePull } from './replicas/snapshotSend.js'
 import { settleAlarms } from './requests/alarmChanges.js'
@@ -115,6 +116,7 @@ function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void):
   driveWatchers(it)
   settle(it)
   driveCompactionPass(it)
+  driveStoreReads(it)
   sendBeats(it)
   skipMovedTimers(it)
   if (hasNews(state) || state.authFences.moved || state.alarms.moved) it.out.again = true
@@ -195,7 +197,7 @@ function take(it: Turn, input: Input): void {
       withGroup(it, input.group, group => quarantine(it, group, input.problem))
       return
     case 'request':
-      receiveRequest(it, input.id, input.request, input.deadline)
+      receiveRequest(it, input)
       return
     case 'cancel':
       cancelCall(it, input.id)

@@ -78,3 +78,13 @@ t.test('many fetches of single rows become one, and each gets its own rows', asy
     'a few stay apart',
   )
 })
+
+t.test('a row that many want is fetched once', async t => {
+  const keys = Array.from({ length: 30 }, (_, at) => utf8(`${at % 2}`))
+  const { joint } = joinFetches(keys.map((key, id) => ({ id, view: null, need: { gets: [key], scans: [] } })))
+  t.strictSame(joint!.need.gets, keys.slice(0, 2))
+  t.strictSame(
+    answersOf(joint!, { values: joint!.need.gets, pages: [] }),
+    keys.map((key, id) => ({ kind: 'fetched', id, answer: { values: [key], pages: [] } })),
+  )
+})

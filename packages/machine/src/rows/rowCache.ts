@@ -66,7 +66,11 @@ export class RowCache {
 
   /** `value` null: there is no such row. */
   put(key: Uint8Array, value: Uint8Array | null, hash: number): void {
-    const row = value === null ? Buffer.from(key) : Buffer.concat([key, value])
+    // A value that is too large to keep need not be copied.
+    const row =
+      value === null || sizeFor(key.length + value.length) < 0
+        ? Buffer.from(key)
+        : Buffer.concat([key, value])
     this.keep(row, 0, key.length, value?.length ?? DELETED, hash)
   }
 

@@ -55,13 +55,15 @@ export interface Call extends Timed {
   stamp: Revision | null
   /** A write that has waited for the locks of a transaction. */
   metLock: boolean
+  /** What a read and its parts have fetched from the store; see storeReads.ts. */
+  fetchedBytes: number
   /** Calls that were made to answer this one; see gather.ts. */
   parts: Call[]
   done: boolean
 }
 
 export type Origin =
-  | { readonly kind: 'client'; readonly id: RequestId }
+  | { readonly kind: 'client'; readonly id: RequestId; readonly deferrable: boolean }
   | { readonly kind: 'peer'; readonly node: NodeId; readonly id: number }
   /** The node itself (expired leases, announcements): nobody waits for the answer. */
   | { readonly kind: 'self' }
@@ -119,6 +121,7 @@ export function openCall(turn: Turn, origin: Origin, request: ClientRequest, due
     sentBefore: false,
     stamp: null,
     metLock: false,
+    fetchedBytes: 0,
     parts: [],
     done: false,
     slot: NO_SLOT,

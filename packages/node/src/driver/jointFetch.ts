@@ -1,4 +1,5 @@
-import type { StoreAnswer, StoreNeed } from '@kvorum/model'
+import { hashOf } from '@kvorum/machine'
+import { equalBytes, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import type { FetchOrder, Input } from '../state/types.js'
 
 /** Fewer are read one by one on the spot, which is quicker than the way through the thread pool. */
@@ -11,6 +12,8 @@ const JOINED_MIN = 17
 export interface JointFetch {
   readonly need: StoreNeed
   readonly parts: readonly FetchOrder[]
+  /** For each key of the parts, in order: where it is in `need`. */
+  readonly places: readonly number[]
 }
 
 const mayJoin = ({ view, need }: FetchOrder): boolean => view === null && need.scans.length === 0
@@ -24,15 +27,32 @@ export function joinFetches(fetches: readonly FetchOrder[]): {
   const gets: Uint8Array[] = []
   for (const { need } of parts) for (const key of need.gets) gets.push(key)
   if (gets.length < JOINED_MIN) return { joint: null, alone: fetches }
-  return { joint: { need: { gets, scans: [] }, parts }, alone: fetches.filter(fetch => !mayJoin(fetch)) }
+  return { joint: withoutRepeats(gets, parts), alone: fetches.filter(fetch => !mayJoin(fetch)) }
+}
+
+/** Keeps hashes small integers. */
+const HASH_MASK = 0x3fff_ffff
+
+/** Large values are not in the row cache, so a burst of reads of one key would fetch a copy each. */
+function withoutRepeats(keys: readonly Uint8Array[], parts: readonly FetchOrder[]): JointFetch {
+  const gets: Uint8Array[] = []
+  const byHash = new Map<number, number>()
+  const places = keys.map(key => {
+    const hash = hashOf(key, 0, key.length) & HASH_MASK
+    const known = byHash.get(hash)
+    if (known !== undefined && equalBytes(gets[known]!, key)) return known
+    byHash.set(hash, gets.length)
+    return gets.push(key) - 1
+  })
+  return { need: { gets, scans: [] }, parts, places }
 }
 
 /** What each part would have been answered by itself. */
-export function answersOf({ parts }: JointFetch, { values }: StoreAnswer): Input[] {
+export function answersOf({ parts, places }: JointFetch, { values }: StoreAnswer): Input[] {
   let at = 0
   return parts.map(({ id, need }) => ({
     kind: 'fetched',
     id,
-    answer: { values: values.slice(at, (at += need.gets.length)), pages: [] },
+    answer: { values: need.gets.map(() => values[places[at++]!] ?? null), pages: [] },
   }))
 }

@@ -139,7 +139,7 @@ export class NodeRuntime implements KvNode {
   }
 
   request(request: ClientRequest, options: RequestOptions = {}): Promise<ClientResult> {
-    const { signal, stages } = options
+    const { signal, stages, deferrable = false } = options
     if (signal?.aborted === true) return Promise.resolve(refuse('canceled'))
     const timeoutMs = options.timeoutMs ?? 5_000 + 2 * this.#options.node.electionTimeoutMs
     return new Promise(resolve => {
@@ -149,7 +149,7 @@ export class NodeRuntime implements KvNode {
         if (stages !== undefined && times !== null) addTimes(stages, times)
         resolve(result)
       }
-      const id = this.ask(request, timeoutMs, { askedAt: 0, answered })
+      const id = this.ask(request, timeoutMs, { askedAt: 0, deferrable, answered })
       signal?.addEventListener('abort', abort, { once: true })
     })
   }
@@ -163,7 +163,8 @@ export class NodeRuntime implements KvNode {
     }
     asker.askedAt = this.#options.clock.monotonic()
     this.#requests.set(id, asker)
-    this.#put({ kind: 'request', id, request, deadline: asker.askedAt + timeoutMs })
+    const { deferrable = false } = asker
+    this.#put({ kind: 'request', id, request, deadline: asker.askedAt + timeoutMs, deferrable })
     return id
   }
 

@@ -30,8 +30,9 @@ import { shardOfGroup } from '../state/groupMachine.js'
 import { agedHeader, termOf } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
 import { takeKeysView } from '../store/readView.js'
-import { runInMemory, runTask } from '../store/tasks.js'
+import { runInMemory } from '../store/tasks.js'
 import { countReads } from './operations.js'
+import { runStoreRead } from './storeReads.js'
 
 /**
  * Answers from this node's own state, as it is now. Whether that is fresh enough the caller has seen to; `ageMs`: how long ago it
@@ -82,7 +83,7 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
   }
   enterStage(call, 'store', turn.now)
   const { view, step } = readFromStore(turn, shard, request)
-  runTask(turn, {
+  runStoreRead(turn, call, {
     group: group.id,
     view,
     step,
@@ -98,8 +99,6 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
     failed: later => {
       if (!call.done) awaitLeader(later, group, call)
     },
-    isOver: () => call.done,
-    holdsLayers: false,
   })
 }
 

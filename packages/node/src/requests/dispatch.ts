@@ -46,6 +46,7 @@ import {
   levelInUse,
 } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
+import type { Input } from '../state/types.js'
 import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
 import { askHome, mustAskHome } from '../transactions/homeAnswers.js'
@@ -68,11 +69,12 @@ import { answersSerializably } from '../reads/serializableReads.js'
  *                                    --> no leader known, or it does not listen yet: wait, until the deadline
  *                                    --> not all members know such a command: wait in levels.ts until they do
  */
-export function receiveRequest(turn: Turn, id: number, request: ClientRequest, due: number): void {
+export function receiveRequest(turn: Turn, input: Extract<Input, { kind: 'request' }>): void {
+  const { id, request, deadline, deferrable = false } = input
   const isAged = request.kind === 'read' && request.maxAgeMs !== undefined
   // Its client may have somebody else to ask.
   const soon = isAged ? turn.now + turn.state.options.electionTimeoutMs * 2 : Infinity
-  const call = openCall(turn, { kind: 'client', id }, request, Math.min(due, soon))
+  const call = openCall(turn, { kind: 'client', id, deferrable }, request, Math.min(deadline, soon))
   if (call === null) return
   // The runtime has usually tried this already. Trying it here, too, puts it under the simulator's checks.
   const known = readAtOnce(turn.state, request)

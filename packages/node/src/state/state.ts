@@ -63,6 +63,7 @@ import type { Recounts } from '../upkeep/recount.js'
 import type { CompactionDuty } from '../upkeep/autoCompaction.js'
 import type { Compacting, CompactionPass } from '../upkeep/compaction.js'
 import type { Slowness } from '../upkeep/slowness.js'
+import type { StoreReads } from '../reads/storeReads.js'
 import type { Hub } from '../watch/hub.js'
 import type { Applying } from './applying.js'
 import type { Checking } from './checking.js'
@@ -130,6 +131,7 @@ export interface NodeState {
   /** Who waits until all shards stand at one revision here; see standing.ts. */
   standings: Standing[]
   readonly ownWrites: OwnWrites
+  readonly storeReads: StoreReads
   /** Views of the whole state that were asked for and wait until the store holds one. */
   holds: readonly Hold[]
   /** Hashes of the store being computed. */

@@ -64,6 +64,8 @@ export type Input =
       readonly id: RequestId
       readonly request: ClientRequest
       readonly deadline: Millis
+      /** A read may be answered with `DEFERRED`. */
+      readonly deferrable?: boolean
     }
   | { readonly kind: 'cancel'; readonly id: RequestId }
   | { readonly kind: 'watchOpen'; readonly stream: StreamId }
@@ -209,6 +211,9 @@ export interface NodeLimits {
   readonly snapshotChunkBytes: number
   readonly watchQueueBytesMax: number
   readonly watchBacklogBytesMax: number
+  readonly largeReadBytes: number
+  readonly scanningReadsMax: number
+  readonly largeReadsMax: number
   readonly snapshotPageRowsMax: number
   readonly pageBytesMax: number
 }

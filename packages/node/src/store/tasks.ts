@@ -1,6 +1,7 @@
 import { CorruptRecordError, userKeyOf } from '@kvorum/machine'
 import { META_GROUP, rangeContains, type GroupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import { takeId, type Turn } from '../state/state.js'
+import type { FetchOrder } from '../state/types.js'
 import { quarantine } from './quarantine.js'
 
 /**
@@ -16,6 +17,10 @@ export interface Work<Value> {
   readonly done: (turn: Turn, value: Value) => void
   /** The work ends without a value: its group was quarantined, or its state replaced. */
   readonly failed: (turn: Turn) => void
+  /** Orders a fetch, now or later. Absent: now. */
+  readonly order?: (turn: Turn, fetch: FetchOrder) => void
+  /** Sees the rows of every fetch before the work does, and before `isOver` is asked. */
+  readonly fetched?: (turn: Turn, answer: StoreAnswer) => void
   /** Called whenever the work begins to wait for rows. */
   readonly paused?: (turn: Turn) => void
   /** Whether nobody wants its value any more: then it ends at the next rows, as if it had failed. */
@@ -80,10 +85,15 @@ function resume<Value>(turn: Turn, work: Work<Value>, answer: StoreAnswer): void
   turn.state.tasks.set(id, {
     groups: work.groups ?? [work.group],
     holdsLayers: work.holdsLayers,
-    resume: (later, rows) => resume(later, work, rows),
+    resume: (later, rows) => {
+      work.fetched?.(later, rows)
+      resume(later, work, rows)
+    },
     drop: later => drop(later, work),
   })
-  turn.out.fetch.push({ id, need: result.value, view: work.view })
+  const fetch = { id, need: result.value, view: work.view }
+  if (work.order === undefined) turn.out.fetch.push(fetch)
+  else work.order(turn, fetch)
   work.paused?.(turn)
 }
 
@@ -111,12 +121,19 @@ function closeView<Value>(turn: Turn, work: Work<Value>): void {
   if (work.view !== null && work.keepsView !== true) turn.out.closeViews.push(work.view)
 }
 
+/** Ends the work that waits for this fetch, if it has not ended yet. */
+export function dropTask(turn: Turn, id: number): void {
+  const task = turn.state.tasks.get(id)
+  turn.state.tasks.delete(id)
+  task?.drop(turn)
+}
+
 /** The group's data was replaced or is no longer trusted: its work ends without answers from it. */
 export function dropTasks(turn: Turn, group: GroupId): void {
   const { tasks } = turn.state
   const ofGroup = tasks.entries().filter(([, task]) => task.groups.includes(group))
   if (ofGroup.length === 0) return
-  for (const [id, task] of ofGroup.sort(([a], [b]) => a - b)) if (tasks.delete(id)) task.drop(turn)
+  for (const [id] of ofGroup.sort(([a], [b]) => a - b)) dropTask(turn, id)
   // Work that fails may begin other work.
   dropTasks(turn, group)
 }

@@ -263,7 +263,7 @@ export class SimNode {
   request(request: ClientRequest, timeoutMs: number, answered: Answered): number | null {
     if (this.status !== 'up') return null
     const id = this.#callers.request(answered)
-    this.put({ kind: 'request', id, request, deadline: this.clock.monotonic() + timeoutMs })
+    this.put({ kind: 'request', id, request, deadline: this.clock.monotonic() + timeoutMs, deferrable: true })
     return id
   }
 

@@ -101,6 +101,9 @@ export interface TuningOptions {
   /** Of the logs of all groups of a node together; absent: as in production. */
   readonly keptLogBytesMax?: number
   readonly watchBacklogBytesMax?: number
+  readonly largeReadBytes?: number
+  readonly scanningReadsMax?: number
+  readonly largeReadsMax?: number
   readonly shardCachesBytesMax?: number
   readonly segmentBytes: number
   readonly appendBytesMax: number
