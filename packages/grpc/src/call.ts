@@ -1,7 +1,7 @@
 import { Queue } from '@kvorum/model'
 import type { Status } from './answerHeads.js'
 import type { ClientSocket } from './clientSocket.js'
-import { CODE } from './frames.js'
+import { CODE, WINDOW_DEFAULT } from './frames.js'
 import type { FrameWriter } from './frameWriter.js'
 import type { Head } from './head.js'
 import type { BodyReader, MessageSink } from './messageReader.js'
@@ -19,6 +19,8 @@ export interface CallOwner {
 
 /** The side of a call that comes from the client. Nothing is called after the call has gone or been ended. */
 export interface CallSink {
+  /** The first message has `length` bytes, more than its client may send yet. Pausing the call holds the rest back. */
+  announced?(length: number): void
   message(bytes: Buffer): void
   /** The client sends no more. */
   halfClosed(): void
@@ -58,6 +60,9 @@ export class Call implements MessageSink {
   remoteOver = false
   /** Of what came, not yet given back to the client as room for more. */
   uncredited = 0
+  /** How far `uncredited` may grow. It starts small, so that a burst of large requests stays with the clients. */
+  window = WINDOW_DEFAULT
+  wasAnnounced = false
   /** Of `held` and of `queuedBytes`, what its connection has counted. */
   countedHeld = 0
   countedQueued = 0
@@ -84,6 +89,11 @@ export class Call implements MessageSink {
     this.head = head
     this.deadline = deadline
     this.reader = reader
+  }
+
+  /** The same object for all calls of a connection. */
+  get connection(): object {
+    return this.#owner
   }
 
   get socket(): ClientSocket {

@@ -32,7 +32,7 @@ export interface Service {
   openHttp?(call: HttpCall): CallSink
 }
 
-/** What a client may send before it hears more: for one call, and for all. */
+/** What a client may send before it hears more: for one call once it has used half of its first window, and for all. */
 const CALL_WINDOW = 512 * 1024
 const CONNECTION_WINDOW = 4 * 1024 * 1024
 /** A client that was told why its connection ends has so long to read it. */
@@ -95,12 +95,10 @@ export class Connection implements CallOwner, FrameSink {
     const { out } = this.sending
     out.settings([
       [SETTING.maxConcurrentStreams, limits.callsMax],
-      [SETTING.initialWindowSize, CALL_WINDOW],
       [SETTING.maxHeaderListSize, limits.headBytesMax],
     ])
     out.windowUpdate(0, CONNECTION_WINDOW - WINDOW_DEFAULT)
     this.sending.schedule()
-    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('error', () => {})
     socket.on('close', () => {
       clearTimeout(this.#farewell)
@@ -189,9 +187,15 @@ export class Connection implements CallOwner, FrameSink {
   }
 
   credit(call: Call): void {
-    if (!this.#countHeld(call) || call.paused || call.uncredited < CALL_WINDOW / 2) return
+    if (!this.#countHeld(call) || call.uncredited < call.window / 2) return
     if (call.remoteOver || call.over) return
-    this.sending.out.windowUpdate(call.id, call.uncredited)
+    if (!call.wasAnnounced && call.reader.announced > WINDOW_DEFAULT) {
+      call.wasAnnounced = true
+      call.sink?.announced?.(call.reader.announced)
+    }
+    if (call.paused) return
+    this.sending.out.windowUpdate(call.id, call.uncredited + CALL_WINDOW - call.window)
+    call.window = CALL_WINDOW
     call.uncredited = 0
     this.sending.schedule()
   }
@@ -235,7 +239,7 @@ export class Connection implements CallOwner, FrameSink {
 
   // --- what comes
 
-  #receive(chunk: Buffer): void {
+  receive(chunk: Buffer): void {
     if (this.#state === 'closed') return
     this.#now = this.heardAt = this.#clock()
     this.askedAt = 0
@@ -333,7 +337,7 @@ export class Connection implements CallOwner, FrameSink {
     if (call === undefined) return
     if (call.remoteOver) return this.#abort(call, CODE.streamClosed)
     call.uncredited += end - start
-    if (call.uncredited > CALL_WINDOW) return this.#abort(call, CODE.flowControlError)
+    if (call.uncredited > call.window) return this.#abort(call, CODE.flowControlError)
     call.remoteOver = isEnd
     const problem = call.reader.push(bytes, from, to, call)
     if (call.over) return

@@ -45,6 +45,7 @@ export class HttpCall extends Call {
 
 const PIECES: BodyReader = {
   held: 0,
+  announced: 0,
   push: (bytes: Buffer, start: number, end: number, sink: MessageSink): null => {
     // What it came in is used again.
     if (start < end) sink.received(Buffer.from(bytes.subarray(start, end)))

@@ -14,6 +14,8 @@ export interface MessageSink {
 export interface BodyReader {
   /** Bytes that wait for more. */
   readonly held: number
+  /** The length of the message that has begun; 0 if none has, or it has not said yet. */
+  readonly announced: number
   /** Reads `bytes` from `start` to `end`. What it returns is why the call cannot go on. */
   push(bytes: Buffer, start: number, end: number, sink: MessageSink): Status | null
 }
@@ -34,6 +36,10 @@ export class MessageReader implements BodyReader {
   /** Bytes of a message that is not whole. */
   get held(): number {
     return this.#length
+  }
+
+  get announced(): number {
+    return this.#length > PREFIX_BYTES ? this.#begun!.readUInt32BE(1) : 0
   }
 
   push(bytes: Buffer, start: number, end: number, sink: MessageSink): Status | null {

@@ -2,6 +2,7 @@ import type { ClientSocket } from './clientSocket.js'
 import { Connection, type Service } from './connection.js'
 import { CODE } from './frames.js'
 import { CONNECTION_LIMITS, type ConnectionLimits } from './limits.js'
+import { Pacer, readPaced } from './pacer.js'
 
 export interface ServerOptions {
   readonly limits: Partial<ConnectionLimits>
@@ -32,6 +33,7 @@ export class GrpcServer {
   readonly #options: ServerOptions
   readonly #limits: ConnectionLimits
   readonly #connections = new Set<Connection>()
+  readonly #pacer: Pacer
   #rounds: NodeJS.Timeout | null = null
   #graceEnd: NodeJS.Timeout | undefined
   #draining = false
@@ -40,12 +42,14 @@ export class GrpcServer {
     this.#service = service
     this.#options = { ...DEFAULTS, ...options }
     this.#limits = { ...CONNECTION_LIMITS, ...options.limits }
+    this.#pacer = new Pacer(this.#options.clock)
   }
 
   accept(socket: ClientSocket): void {
     // Nobody would tell of its end.
     if (socket.destroyed) return
     const connection = new Connection(socket, this.#service, this.#limits, this.#options.clock)
+    readPaced(socket, this.#pacer, chunk => connection.receive(chunk))
     this.#connections.add(connection)
     socket.once('close', () => {
       this.#connections.delete(connection)

@@ -34,6 +34,7 @@ t.test('rapid reset: calls that are given up at once', async t => {
   const client = connect()
   const given = (at: number): Buffer => Buffer.concat([begin(stream(at), '/keep'), reset(stream(at))])
   t.equal(flood(client, 100, given), 100)
+  await client.rounds(1)
   time.now += 1000
   t.equal(
     flood(client, 50, at => given(100 + at)),

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { CODE, FLAG, FRAME, SETTING } from '#src/frames.js'
-import { CALL_WINDOW, pattern, start, until, type Client } from './rig.js'
+import { CALL_WINDOW, FIRST_WINDOW, pattern, start, until, type Client } from './rig.js'
 import { begin, call, data, HELLO_WIDE, message, settings, windowUpdate } from './wire.js'
 
 /** Flow control, in both directions. */
@@ -77,7 +77,8 @@ t.test('a client may send a call only as much as the server takes', async t => {
   const [open] = service.opened
   open!.flow(false)
   const piece = data(1, message(Buffer.alloc(16_379)))
-  for (let sent = 0; sent < CALL_WINDOW; sent += 16_384) client.say(piece)
+  const pieces = Math.floor(FIRST_WINDOW / 16_384)
+  for (let sent = 0; sent < pieces; sent++) client.say(piece)
   await client.settled()
   const updates = (): number =>
     client.hearing.of(FRAME.windowUpdate).filter(({ stream }) => stream === 1).length
@@ -86,7 +87,7 @@ t.test('a client may send a call only as much as the server takes', async t => {
   open!.flow(true)
   await client.settled()
   t.equal(updates(), 1)
-  t.equal(service.messages.length, CALL_WINDOW / 16_384)
+  t.equal(service.messages.length, pieces)
   open!.flow(false)
   for (let sent = 0; sent < CALL_WINDOW; sent += 16_384) client.say(piece)
   client.say(begin(3, '/one'), data(1, Buffer.of(0)))
@@ -95,6 +96,28 @@ t.test('a client may send a call only as much as the server takes', async t => {
   await client.settled()
   t.equal(client.hearing.answer(1).reset, CODE.flowControlError)
   t.equal(client.hearing.status(3), '0')
+})
+
+t.test('a large message is announced once, and can be held back without holding up others', async t => {
+  const { connect, service } = start(t)
+  const client = connect()
+  const announced: number[] = []
+  client.say(begin(1, '/one'), begin(3, '/one'))
+  for (const open of service.opened)
+    open.sink!.announced = length => {
+      announced.push(length)
+      open.flow(false)
+    }
+  const large = client.upload(1, pattern(2_000_000))
+  await client.upload(3, pattern(FIRST_WINDOW))
+  await client.settled()
+  t.equal(service.opened[0]!.reader.held, FIRST_WINDOW)
+  t.equal(service.messages.length, 1)
+  service.opened[0]!.flow(true)
+  await large
+  await client.settled()
+  t.ok(service.messages[1]!.equals(pattern(2_000_000)))
+  t.strictSame(announced, [2_000_000])
 })
 
 t.test('what came while a call was paused comes in order, and then its end', async t => {

@@ -7,7 +7,8 @@ import { FLAG, FRAME } from '#src/frames.js'
 import { data, Hearing, HELLO, message, ping, type Heard } from './wire.js'
 
 const PATIENCE_MS = 60_000
-/** What a call may send before it hears more; the server says so in its SETTINGS. */
+/** What a call may send before it hears more: at first, and once it has been given more room. */
+export const FIRST_WINDOW = 65_535
 export const CALL_WINDOW = 512 * 1024
 
 export async function until(what: string, condition: () => boolean): Promise<void> {
@@ -73,7 +74,7 @@ export class Client extends Duplex {
   /** Bytes that the server has taken for a call or will take, from the beginning. */
   #room(stream: number): number {
     const updates = this.hearing.of(FRAME.windowUpdate).filter(heard => heard.stream === stream)
-    return updates.reduce((sum, { payload }) => sum + payload.readUInt32BE(0), CALL_WINDOW)
+    return updates.reduce((sum, { payload }) => sum + payload.readUInt32BE(0), FIRST_WINDOW)
   }
 
   resumeReading(): void {
