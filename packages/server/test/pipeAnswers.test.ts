@@ -27,7 +27,7 @@ t.test('answers that have been sent are not kept while others wait', async t => 
   const responses: WeakRef<Uint8Array>[] = []
   const add = (): void => {
     const response = new Uint8Array(LIMITS.pipedMessageBytes)
-    answers.add(responses.push(new WeakRef(response)), response)
+    void answers.add(responses.push(new WeakRef(response)), response)
   }
   for (let i = 0; i < 10; i++) add()
   // The client asks for another answer for each one that it reads, so some are always waiting.
@@ -62,10 +62,10 @@ t.test('a large answer gets to its end while small ones keep the stream busy', a
     () => undefined,
   )
   let last = 1
-  const addSmall = (): void => answers.add(++last, new Uint8Array(LIMITS.pipedMessageBytes))
+  const addSmall = (): void => void answers.add(++last, new Uint8Array(LIMITS.pipedMessageBytes))
   const large = randomBytes(5 * LIMITS.pipedMessageBytes)
   for (let i = 0; i < 10; i++) addSmall()
-  answers.add(1, large)
+  void answers.add(1, large)
   for (let i = 0; i < 100; i++) {
     await nextTurn()
     untaken.shift()!()
@@ -91,9 +91,10 @@ t.test('the stream is read again after a large answer has been given up', async 
     },
     () => undefined,
   )
-  for (let number = 2; number < 10; number++) answers.add(number, new Uint8Array(LIMITS.pipedMessageBytes))
+  for (let number = 2; number < 10; number++)
+    void answers.add(number, new Uint8Array(LIMITS.pipedMessageBytes))
   await nextTurn()
-  answers.add(1, new Uint8Array(LIMITS.pipedAnswersBytesUnread))
+  void answers.add(1, new Uint8Array(LIMITS.pipedAnswersBytesUnread))
   await nextTurn()
   t.ok(isReading, 'the cancellation can still arrive')
   answers.drop(1)

@@ -1,7 +1,7 @@
 import type { Result } from '@kvorum/model'
 import type { RpcName } from '@kvorum/protocol'
 import { tokenOf } from '../auth/bearer.js'
-import type { CallMeta, CarriedCall, Carry } from '../rpc/handler.js'
+import type { CallMeta, CarriedCall, Carry, Recipient } from '../rpc/handler.js'
 import { LargeRange } from '../rpc/largeRange.js'
 import { REGISTRY, type AnyUnary } from '../rpc/registry.js'
 import type { CallSpan } from '../tracing/tracing.js'
@@ -20,7 +20,7 @@ export const carrier =
     const rpc = UNARY.get(call.name)
     if (rpc === undefined) throw new Error(`${call.name} cannot come in a stream`)
     const span = edge.tracing?.begin(rpc.labels, callerOf(call, client)) ?? null
-    const carried = new Carried(edge, rpc, metaOf(call, client), span, answered)
+    const carried = new Carried(edge, rpc, metaOf(call, client), call.recipient, span, answered)
     carried.begin(call.request)
     return () => carried.cancel()
   }
@@ -53,10 +53,11 @@ class Carried extends UnaryCall {
     edge: Edge,
     rpc: AnyUnary,
     meta: CallMeta,
+    recipient: Recipient,
     span: CallSpan | null,
     answered: (result: Result<Encoded>) => void,
   ) {
-    super(edge, rpc, meta)
+    super(edge, rpc, meta, recipient)
     this.#span = span
     this.#answered = answered
   }

@@ -2,6 +2,7 @@ import { performance } from 'node:perf_hooks'
 import {
   createStageTimes,
   isPoint,
+  LIMITS,
   ok,
   refuse,
   replyOf,
@@ -19,17 +20,22 @@ import { toResponse, type RequestRpc } from '@kvorum/protocol'
 import { isAudited } from '../auth/audit.js'
 import { mayAddKeys } from '../quotas/growth.js'
 import { requestFor, type Answered } from '../rpc/forward.js'
-import type { Call, CallMeta, RequestOf } from '../rpc/handler.js'
+import type { Call, CallMeta, Recipient, RequestOf } from '../rpc/handler.js'
 import { LargeRange } from '../rpc/largeRange.js'
 import { completeRange, firstPageOf, isIncomplete } from '../rpc/range.js'
 import type { AnyUnary } from '../rpc/registry.js'
 import { readSessionTag } from '../rpc/session.js'
+import { isLarge } from './bursts/largeReads.js'
+import type { ReadRequest } from './bursts/sharedReads.js'
 import { responseHeader, termFloor, type Edge } from './edge.js'
 import { refusedByLearner } from './learner.js'
 import { isReadOnly } from './readOnly.js'
 import { admit, beginUnary, endUnary, failure, handleUnary, type Rooms } from './unary.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
+
+/** Queued reads that share a result also share its encoding. */
+const ENCODED = new WeakMap<Reply, Uint8Array>()
 
 export type Encoded = Uint8Array | LargeRange
 
@@ -43,23 +49,29 @@ export type Encoded = Uint8Array | LargeRange
  */
 export abstract class UnaryCall implements Asker {
   askedAt = 0
+  readonly deferrable: boolean
   /** Null: it has not been run. */
   protected rooms: Rooms | null = null
   readonly #edge: Edge
   readonly #rpc: AnyUnary
   readonly #meta: CallMeta
+  readonly #recipient: Recipient | undefined
   #bytes: Buffer | null = null
   /** At the node; 0: not there. */
   #asked: RequestId = 0
-  /** What the node was asked, if its answer may be only the first page. */
-  #range: ClientRequest | null = null
+  /** What the node was asked, if it is a read. */
+  #read: ReadRequest | null = null
   #isGivenUp = false
+  /** Whether a large request has asked `Uploads` for room. 'queued': it has arrived whole, and waits. */
+  #upload: 'none' | 'asked' | 'queued' = 'none'
   #gone: AbortController | null = null
 
-  constructor(edge: Edge, rpc: AnyUnary, meta: CallMeta) {
+  constructor(edge: Edge, rpc: AnyUnary, meta: CallMeta, recipient?: Recipient) {
     this.#edge = edge
     this.#rpc = rpc
     this.#meta = meta
+    this.#recipient = recipient
+    this.deferrable = recipient !== undefined
   }
 
   protected abstract respond(result: Result<Encoded>): void
@@ -71,11 +83,26 @@ export abstract class UnaryCall implements Asker {
     this.rooms = beginUnary(edge, rpc)
     const refusal = admit(edge, rpc, this.#meta)
     if (refusal !== null) return this.end(refusal)
-    if (!isDirect(edge, rpc)) return this.#throughRings()
-    const request = this.#request(bytes)
-    this.rooms.decoded = this.rooms.answered = performance.now()
+    if (bytes.length < LIMITS.largeRequestBytes || this.hasRoomFor(bytes.length, () => this.#begin()))
+      this.#begin()
+    else this.#upload = 'queued'
+  }
+
+  /** For a large request, which may still be arriving. If there is no room, `admitted` runs when there is. */
+  protected hasRoomFor(bytes: number, admitted: () => void): boolean {
+    if (this.#upload !== 'none' || this.#recipient === undefined) return true
+    this.#upload = 'asked'
+    return this.#edge.uploads.admits(this.#recipient, bytes, admitted)
+  }
+
+  #begin(): void {
+    const [edge, rooms] = [this.#edge, this.rooms!]
+    if (this.#upload === 'queued') this.#upload = 'asked'
+    if (!isDirect(edge, this.#rpc)) return this.#throughRings()
+    const request = this.#request(this.#bytes!)
+    rooms.decoded = rooms.answered = performance.now()
     if (!request.ok) return this.end(request)
-    if (mayBeLarge(request.value)) this.#range = request.value
+    if (request.value.kind === 'read') this.#read = request.value
     this.#asked = edge.node.ask(request.value, edge.limits.requestTimeoutMs, this)
   }
 
@@ -84,6 +111,7 @@ export abstract class UnaryCall implements Asker {
     if (this.#asked !== 0) this.#edge.node.giveUp(this.#asked)
     this.#isGivenUp = true
     this.#gone?.abort()
+    if (this.#upload === 'queued') this.end(refuse('canceled'))
   }
 
   #request(bytes: Buffer): Result<ClientRequest> {
@@ -111,15 +139,30 @@ export abstract class UnaryCall implements Asker {
 
   answered(result: ClientResult, times: StageTimes | null): void {
     this.#asked = 0
-    const rooms = this.rooms!
-    rooms.answered = performance.now()
-    rooms.stages = times
+    this.rooms!.stages = times
+    const recipient = this.#recipient
+    if (this.#read === null || recipient === undefined || !isLarge(result)) return this.#answer(result)
+    const { signal } = this.#call()
+    void this.#edge.reads
+      .admit(this.#read, result, { recipient, signal })
+      .then(admitted => this.#answer(admitted, true))
+  }
+
+  #answer(result: ClientResult, mayBeShared = false): void {
+    this.rooms!.answered = performance.now()
     if (!result.ok) return this.#refused(result.error)
     const { header } = result.value
     const reply = replyOf(result.value)
-    if (this.#range !== null && isIncomplete(reply))
-      void this.#complete({ request: this.#range, header, reply })
-    else this.end(ok(this.#encode(header, reply)))
+    if (this.#read !== null && mayHavePages(this.#read) && isIncomplete(reply))
+      void this.#complete({ request: this.#read, header, reply })
+    else this.end(ok(mayBeShared ? this.#encodeOnce(header, reply) : this.#encode(header, reply)))
+  }
+
+  #encodeOnce(header: ReplyHeader, reply: Reply): Uint8Array {
+    if (this.#edge.reads.queued === 0) return this.#encode(header, reply)
+    const bytes = ENCODED.get(reply) ?? this.#encode(header, reply)
+    ENCODED.set(reply, bytes)
+    return bytes
   }
 
   #refused(error: KvError): void {
@@ -147,6 +190,7 @@ export abstract class UnaryCall implements Asker {
       meta: this.#meta,
       signal: this.#gone.signal,
       stages: (this.rooms!.stages ??= createStageTimes()),
+      recipient: this.#recipient,
     }
   }
 
@@ -182,8 +226,7 @@ const isDirect = ({ node, audit, rates, quotas }: Edge, rpc: AnyUnary): boolean 
   (audit === null || !isAudited(rpc.name))
 
 /** Of a range there may be more than one message can be made of at a time. */
-const mayBeLarge = (request: ClientRequest): boolean =>
-  request.kind === 'read' && request.op.kind === 'range' && !isPoint(request.op.range)
+const mayHavePages = ({ op }: ReadRequest): boolean => op.kind === 'range' && !isPoint(op.range)
 
 /** Users were switched on while it was under way, or what it had begun to read was compacted. */
 const isOvertaken = (rpc: AnyUnary, { code, outcome }: KvError): boolean =>

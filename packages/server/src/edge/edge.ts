@@ -26,8 +26,12 @@ import { Transfers } from '../past/transfers.js'
 import { Snapshots } from '../snapshot/snapshots.js'
 import { createMetrics, type ServerMetrics } from '../metrics/index.js'
 import { Quotas } from '../quotas/quotas.js'
+import type { EncodedPage } from '../rpc/gatherRange.js'
 import { NO_TLS, type TlsStatus } from '../tls/setup.js'
 import type { Tracing } from '../tracing/tracing.js'
+import { LargeReads } from './bursts/largeReads.js'
+import { SharedPages } from './bursts/sharedPages.js'
+import { Uploads } from './bursts/uploads.js'
 import { watchLeader, type LeaderWatch } from './leader.js'
 import { createLeaseIds } from './leaseIds.js'
 import { Overload } from './overload.js'
@@ -110,6 +114,10 @@ export interface Edge {
   readonly answers: AnswerEncoder
   /** What large answers hold. */
   readonly pages: PageRoom
+  readonly sharedPages: SharedPages<EncodedPage>
+  /** Where large reads and large requests wait their turn. */
+  readonly reads: LargeReads
+  readonly uploads: Uploads
 }
 
 export interface EdgeState {
@@ -172,6 +180,7 @@ export function createEdge(
     overload: new Overload(),
   }
   const pages = new PageRoom()
+  const reads = new LargeReads(node, limits)
   const quotas =
     limits.quotas.length === 0 ? null : new Quotas({ node, limits, logger, pages }, limits.quotas)
   const metrics = createMetrics(registry, node, {
@@ -187,7 +196,7 @@ export function createEdge(
   })
   const snapshots = new Snapshots(node, dataDir, logger)
   return {
-    node,
+    node: reads.node,
     unguarded: node,
     limits,
     logger,
@@ -207,6 +216,9 @@ export function createEdge(
     state,
     answers: answerEncoder({ cluster: node.cluster, member: node.self }),
     pages,
+    sharedPages: new SharedPages(),
+    reads,
+    uploads: new Uploads(),
   }
 }
 

@@ -70,8 +70,8 @@ const SHED_SERVICE = 'etcdserverpb.KV'
 export function admit(edge: Edge, { labels }: AnyHandler, meta: CallMeta): Refusal | null {
   const { state, limits, leader } = edge
   if (state.stopping) return refuse('stopped')
-  if (state.pending > limits.pendingRequestsMax) return OVERLOADED
-  if (isShed(edge, labels, state.pending)) return OVERLOADED
+  if (inProgress(edge) > limits.pendingRequestsMax) return OVERLOADED
+  if (isShed(edge, labels, inProgress(edge))) return OVERLOADED
   if (meta.clientVersion !== '' && !isVersionText(meta.clientVersion))
     return refuse('invalidClientApiVersion')
   if (meta.requireLeader && !leader.known()) return refuse('noLeader')
@@ -79,12 +79,15 @@ export function admit(edge: Edge, { labels }: AnyHandler, meta: CallMeta): Refus
   return null
 }
 
+/** Queued large reads have a limit of their own, and do not keep small requests out. */
+const inProgress = ({ state, reads }: Edge): number => state.pending - reads.queued
+
 const isShed = ({ state }: Edge, { service }: AnyHandler['labels'], pending: number): boolean =>
   service === SHED_SERVICE && state.overload?.admits(pending) === false
 
 /** Refuses and counts a call that `admit` would not let in for overload, before its request has been read. */
 export function shedUnary(edge: Edge, { labels }: AnyUnary): KvError | null {
-  if (!isShed(edge, labels, edge.state.pending + 1)) return null
+  if (!isShed(edge, labels, inProgress(edge) + 1)) return null
   edge.metrics.calls.started(labels)
   edge.metrics.calls.handled(labels, OVERLOADED_CODE, 0)
   return OVERLOADED.error
@@ -99,12 +102,12 @@ const isVersionText = (text: string): boolean => /^[\x20-\x7e]{1,64}$/.test(text
 export async function handleUnary<Encoded>(
   edge: Edge,
   rpc: AnyUnary,
-  { meta, signal }: Call,
+  { meta, signal, recipient }: Call,
   wire: Wire<Encoded>,
   rooms: Rooms,
 ): Promise<Result<Encoded>> {
   rooms.stages ??= createStageTimes()
-  const call = { meta, signal, stages: rooms.stages }
+  const call = { meta, signal, stages: rooms.stages, recipient }
   try {
     const request = wire.decode()
     rooms.decoded = rooms.answered = performance.now()
@@ -174,15 +177,12 @@ export function endUnary(
   })
 }
 
-function noticeOverload(
-  { state: { overload, pending }, logger }: Edge,
-  error: KvError | null,
-  took: number,
-  now: number,
-): void {
+function noticeOverload(edge: Edge, error: KvError | null, took: number, now: number): void {
+  const { overload } = edge.state
+  const pending = inProgress(edge)
   if (error !== null) overload?.failed(error.code, now)
   else if (overload?.succeeded(took, pending, now) === true)
-    logger.warn(
+    edge.logger.warn(
       { pending, tookMs: Math.round(took) },
       'This member is overloaded, and refuses some reads and writes',
     )

@@ -117,10 +117,14 @@ class OneMessage extends UnaryCall implements CallSink {
   #request: Buffer | null = null
 
   constructor(edge: Edge, rpc: AnyUnary, call: Call, meta: CallMeta) {
-    super(edge, rpc, meta)
+    super(edge, rpc, meta, call)
     this.#edge = edge
     this.#rpc = rpc
     this.#call = call
+  }
+
+  announced(length: number): void {
+    if (!this.hasRoomFor(length, () => this.#call.flow(true))) this.#call.flow(false)
   }
 
   message(bytes: Buffer): void {

@@ -1,24 +1,37 @@
 import type { IncomingMessage } from 'node:http'
 import { LIMITS, ok, refuse, type Result } from '@kvorum/model'
+import type { Edge } from '../edge/edge.js'
+import type { Recipient } from '../rpc/handler.js'
 
 /** A client that has not sent its whole request after this long is given up. */
 const BODY_MS = 60_000
+/** A body that has not announced its length counts as the largest possible once this much has come. */
+const UNANNOUNCED_BYTES = 64 * 1024
 
 /** JSON carries bytes as base64, four characters for three bytes. */
 export const bodyBytesMax = (requestBytesMax: number): number =>
   Math.ceil(((requestBytesMax + LIMITS.requestOverheadBytes) * 4) / 3)
 
-/** The whole body, of at most `bytesMax`. Never rejects. */
-export function readBody(request: IncomingMessage, bytesMax: number): Promise<Result<Buffer>> {
+/** The whole body. A large one is read when the member has room for it. Never rejects. */
+export function readBody(
+  { limits, uploads }: Edge,
+  request: IncomingMessage,
+  recipient: Recipient,
+): Promise<Result<Buffer>> {
+  const bytesMax = bodyBytesMax(limits.requestBytesMax)
+  const announced = Number(request.headers['content-length'] ?? 0)
   // Announced to be too large: nobody need wait for it to come.
-  if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
+  if (announced > bytesMax) {
     request.resume()
     return Promise.resolve(refuse('requestTooLarge'))
   }
   return new Promise(resolve => {
     const chunks: Buffer[] = []
     let bytes = 0
-    const timer = setTimeout(() => settle(refuse('canceled')), BODY_MS)
+    const timer = setTimeout(
+      () => settle(refuse(request.isPaused() ? 'tooManyRequests' : 'canceled')),
+      BODY_MS,
+    )
     const settle = (result: Result<Buffer>): void => {
       clearTimeout(timer)
       request.off('data', take).off('end', done).off('close', gone).off('error', gone)
@@ -26,13 +39,19 @@ export function readBody(request: IncomingMessage, bytesMax: number): Promise<Re
       if (!result.ok) request.resume()
       resolve(result)
     }
+    const awaitRoom = (size: number): void => {
+      if (!uploads.admits(recipient, size, () => request.resume())) request.pause()
+    }
     const take = (chunk: Buffer): void => {
+      const becomesLong = bytes < UNANNOUNCED_BYTES && bytes + chunk.length >= UNANNOUNCED_BYTES
+      if (announced === 0 && becomesLong) awaitRoom(limits.requestBytesMax)
       bytes += chunk.length
       if (bytes > bytesMax) settle(refuse('requestTooLarge'))
       else chunks.push(chunk)
     }
     const done = (): void => settle(ok(Buffer.concat(chunks)))
     const gone = (): void => settle(refuse('canceled'))
+    if (announced >= LIMITS.largeRequestBytes) awaitRoom(announced)
     request.on('data', take).on('end', done).on('close', gone).on('error', gone)
   })
 }

@@ -22,6 +22,7 @@ import { bodyBytesMax, readBody } from './body.js'
 import { whenClosed } from './closed.js'
 import { largeJson } from './largeAnswer.js'
 import { Patience } from './patience.js'
+import { recipientOf } from './recipient.js'
 
 /** The JSON gateway: every RPC that has a path there, with the handlers that gRPC uses. */
 export function addGateway(app: FastifyInstance, edge: Edge): void {
@@ -64,12 +65,13 @@ function unaryRoute(edge: Edge, rpc: AnyUnary) {
     const patience = Patience.of(request.headers, () => gone.abort())
     if (!patience.ok) return sendError(reply, patience.error)
     whenClosed(reply.raw, () => gone.abort())
-    const body = await readBody(request.raw, bodyBytesMax(edge.limits.requestBytesMax))
+    const recipient = recipientOf(request.raw, gone.signal)
+    const body = await readBody(edge, request.raw, recipient)
     if (body.ok) edge.metrics.calls.received(body.value.length)
     const result = await run(
       edge,
       rpc,
-      { meta: metaOf(request.raw), signal: gone.signal },
+      { meta: metaOf(request.raw), signal: gone.signal, recipient },
       {
         decode: () => {
           if (!body.ok) return body

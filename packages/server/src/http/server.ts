@@ -18,6 +18,7 @@ import { isAboutKeys, routedPath } from './kv/key.js'
 import { addKeys, OPERATIONS, refuseKeys, refuseServicePath } from './kv/routes.js'
 import { addOpenApi } from './openApi/routes.js'
 import { isFromElsewhere } from './origin.js'
+import { paceRequests } from './pacing.js'
 import { addWebSockets, type WebSockets } from './websocket.js'
 
 /** HTTP over sockets that somebody else accepted. */
@@ -88,6 +89,7 @@ function createApp(): FastifyInstance {
     http: { headersTimeout: HEADERS_MS, connectionsCheckingInterval: 1000 },
     frameworkErrors: (_error, request, reply) => void refuseUrl(request, reply),
   })
+  paceRequests(app)
   takeAnyBody(app)
   return app
 }

@@ -9,7 +9,7 @@ import {
 } from '@kvorum/model'
 import { toClientRequest, toResponse, type RequestRpc } from '@kvorum/protocol'
 import { responseHeader, type Edge } from '../edge/edge.js'
-import { requestOptions } from '../edge/requestOptions.js'
+import { queuedOptions } from '../edge/requestOptions.js'
 import { checkRequest } from './check.js'
 import { readSessionTag, withSession } from './session.js'
 import type { Call, RequestOf, ResponseOf, Unary } from './handler.js'
@@ -44,7 +44,7 @@ export async function send<Name extends RequestRpc>(
   edge: Edge,
   name: Name,
   message: RequestOf<Name>,
-  call: Pick<Call, 'signal' | 'stages'>,
+  call: Pick<Call, 'signal' | 'stages' | 'recipient'>,
   adjust = unchanged,
   session: SessionTag | null = null,
 ): Promise<Result<ResponseOf<Name>>> {
@@ -65,13 +65,13 @@ export async function askNode<Name extends RequestRpc>(
   edge: Edge,
   name: Name,
   message: RequestOf<Name>,
-  call: Pick<Call, 'signal' | 'stages'>,
+  call: Pick<Call, 'signal' | 'stages' | 'recipient'>,
   adjust: Adjust,
   session: SessionTag | null,
 ): Promise<Result<Answered>> {
   const request = requestFor(edge, name, message, adjust, session)
   if (!request.ok) return request
-  const result = await edge.node.request(request.value, requestOptions(edge, call))
+  const result = await edge.node.request(request.value, queuedOptions(edge, call))
   if (!result.ok) return result
   const { header } = result.value
   return ok({ request: request.value, header, reply: replyOf(result.value) })

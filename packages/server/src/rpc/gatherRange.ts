@@ -11,6 +11,7 @@ import {
   type Result,
 } from '@kvorum/model'
 import { encodePairs } from '@kvorum/protocol'
+import { nameOf } from '../edge/bursts/sharedReads.js'
 import type { Edge } from '../edge/edge.js'
 import { KeptPages, lengthOf, type Again, type Pieces } from '../edge/keptPages.js'
 import type { Call } from './handler.js'
@@ -62,22 +63,44 @@ async function gatherPages(
   pages: KeptPages,
 ): Promise<Result<RangeEnd>> {
   let { start } = pinned.op.range
-  for (let page = first; ;) {
-    const last = page.kvs.at(-1)
-    if (last !== undefined) {
-      const range = { start, end: successor(last.key) }
-      const pieces = encodePairs(page.kvs)
-      const length = lengthOf(pieces)
+  for (let page = encodePage(first); ;) {
+    const { pieces, length, end } = page
+    if (end !== null) {
+      const range = { start, end }
       pages.add(pieces, () => readAgain(edge, { ...pinned, op: { ...pinned.op, range } }, length, call))
       start = range.end
     }
     if (pages.length > PAIRS_BYTES_MAX) return refuse('responseTooLarge')
     if (isLast(page.next)) return ok(page.next)
-    const next = await readRangePage(edge, page.next, call)
+    const next = await laterPage(edge, page.next, call)
     if (!next.ok) return next
     page = next.value
   }
 }
+
+export interface EncodedPage {
+  readonly pieces: Pieces
+  readonly length: number
+  /** Just after its last key; null if it has none. */
+  readonly end: Uint8Array | null
+  readonly next: RangePage['next']
+}
+
+function encodePage({ kvs, next }: RangePage): EncodedPage {
+  const pieces = encodePairs(kvs)
+  const last = kvs.at(-1)
+  return { pieces, length: lengthOf(pieces), end: last === undefined ? null : successor(last.key), next }
+}
+
+/** The first page has shown that this client may read the whole range. */
+function laterPage(edge: Edge, read: PageRead, call: Asking): Promise<Result<EncodedPage>> {
+  const readOwn = async (): Promise<Result<EncodedPage>> => {
+    const page = await readRangePage(edge, read, call)
+    return page.ok ? ok(encodePage(page.value)) : page
+  }
+  return edge.sharedPages.get(nameOf({ kind: 'read', ...read }), readOwn, edge.reads.queued > 0)
+}
+
 /** Beside the pairs there are some numbers. */
 const PAIRS_BYTES_MAX = LIMITS.messageBytesMax - 256
 

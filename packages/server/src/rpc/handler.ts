@@ -27,12 +27,22 @@ export interface CallMeta {
   readonly session: string
 }
 
+/** A call as its transport knows it, for the budgets of large messages. */
+export interface Recipient {
+  /** The same object for all calls of one connection. */
+  readonly connection: object
+  /** Calls back when the response has been sent or the client has gone; at once if that has happened. */
+  whenOver(told: () => void): void
+}
+
 export interface Call {
   readonly meta: CallMeta
   /** Aborts when the client has gone or its deadline has passed. */
   readonly signal: AbortSignal
   /** Where the time goes that the call takes in the node; none where nobody asks. */
   readonly stages?: StageTimes
+  /** Absent: the client is in this process. */
+  readonly recipient?: Recipient | undefined
 }
 
 /** Of a range there may be more than one message can be made of at a time. */
@@ -72,6 +82,7 @@ export interface StreamIn<Request> {
 export interface CarriedCall {
   readonly name: RpcName
   readonly request: Buffer
+  readonly recipient: Recipient
   /** What it says differently from the client of the stream, by the names that gRPC's metadata has for it. */
   readonly fields: ReadonlyMap<string, string>
 }

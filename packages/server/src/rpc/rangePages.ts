@@ -7,7 +7,6 @@ import {
   replyOf,
   successor,
   type ClientRequest,
-  type ClientResult,
   type KeyValue,
   type RangeOp,
   type RangeReply,
@@ -15,7 +14,7 @@ import {
   type Result,
 } from '@kvorum/model'
 import type { Edge } from '../edge/edge.js'
-import { requestOptions } from '../edge/requestOptions.js'
+import { queuedOptions, requestOptions } from '../edge/requestOptions.js'
 import type { Adjust } from './forward.js'
 import type { Call } from './handler.js'
 
@@ -77,7 +76,7 @@ export const isPlain = (op: RangeOp): boolean =>
 export async function readRangePage(
   edge: Reading,
   read: PageRead,
-  call: Pick<Call, 'signal'>,
+  call: Pick<Call, 'signal' | 'recipient'>,
 ): Promise<Result<RangePage>> {
   const { op, pageBytes } = read
   const plain = plainRead(read)
@@ -93,7 +92,7 @@ export async function afterPage(
   read: PageRead,
   header: ReplyHeader,
   range: RangeReply,
-  call: Pick<Call, 'signal'>,
+  call: Pick<Call, 'signal' | 'recipient'>,
 ): Promise<Result<RangePage>> {
   const { kvs, more } = range
   const before = read.before + kvs.length
@@ -117,7 +116,7 @@ export async function afterPage(
 async function endAfter(
   edge: Reading,
   rest: PageRead,
-  call: Pick<Call, 'signal'>,
+  call: Pick<Call, 'signal' | 'recipient'>,
 ): Promise<Result<RangeEnd>> {
   const { op, before, skipsCount = false } = rest
   const request: ReadRequest = skipsCount
@@ -144,11 +143,12 @@ type ReadRequest = Extract<ClientRequest, { kind: 'read' }>
 async function ask(
   edge: Reading,
   request: ReadRequest,
-  call: Pick<Call, 'signal'>,
+  call: Pick<Call, 'signal' | 'recipient'>,
 ): Promise<Result<{ readonly header: ReplyHeader; readonly range: RangeReply }>> {
-  const begin = (): Promise<ClientResult> => edge.node.request(request, requestOptions(edge, call))
   // One that may have to wait for a leader does not keep others waiting.
-  const result = await (request.serializable ? edge.pages.inTurn(begin) : begin())
+  const result = await (request.serializable
+    ? edge.pages.inTurn(() => edge.node.request(request, requestOptions(edge, call)))
+    : edge.node.request(request, queuedOptions(edge, call)))
   if (!result.ok) return result
   const { header } = result.value
   const reply = replyOf(result.value)

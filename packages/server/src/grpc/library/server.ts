@@ -15,7 +15,7 @@ import type { StreamWire } from '../../edge/stream.js'
 import { streamOpener, unaryRunner } from '../../edge/traced.js'
 import { commonNameOf } from '../../tls/judge.js'
 import { tokenOf } from '../../auth/bearer.js'
-import type { CallMeta } from '../../rpc/handler.js'
+import type { CallMeta, Recipient } from '../../rpc/handler.js'
 import { REGISTRY, type AnyStream, type AnyUnary } from '../../rpc/registry.js'
 import { LargeRange } from '../../rpc/largeRange.js'
 import type { Caller } from '../../tracing/tracing.js'
@@ -95,6 +95,12 @@ const callerOf = (call: Calling): Caller => ({
   host: call.getPeer().replace(/:\d+$/, ''),
 })
 
+/** The library does not tell which calls share a connection. */
+const recipientOf = (call: ServerUnaryCall<Buffer, Buffer>): Recipient => ({
+  connection: call,
+  whenOver: told => (call.cancelled ? told() : void call.once('cancelled', told)),
+})
+
 function unaryCall(edge: Edge, rpc: AnyUnary, namesUsers: boolean) {
   const run = unaryRunner(edge, callerOf)
   return (call: ServerUnaryCall<Buffer, Buffer>, answer: sendUnaryData<Buffer>): void => {
@@ -111,7 +117,7 @@ function unaryCall(edge: Edge, rpc: AnyUnary, namesUsers: boolean) {
     void run(
       edge,
       rpc,
-      { meta, signal: gone.signal },
+      { meta, signal: gone.signal, recipient: recipientOf(call) },
       {
         decode: () =>
           bytes.length > edge.limits.requestBytesMax

@@ -8,6 +8,7 @@ import type { CallMeta, RequestOf } from '../../rpc/handler.js'
 import { REGISTRY, type AnyUnary } from '../../rpc/registry.js'
 import { readSessionTag } from '../../rpc/session.js'
 import { callerOf, metaOf } from '../gateway.js'
+import { recipientOf } from '../recipient.js'
 import { basicOf, type Logins } from './logins.js'
 
 /** Calls on behalf of one HTTP request, through the same rings as those of all clients. */
@@ -41,6 +42,7 @@ export const unaryNamed = (name: RequestRpc): AnyUnary => UNARY.get(name)!
 /** `signal` aborts when the client has gone. */
 export function callsOf(edge: Edge, logins: Logins, request: IncomingMessage, signal: AbortSignal): Calls {
   const runUnary = unaryRunner(edge, callerOf)
+  const recipient = recipientOf(request, signal)
   const basic = basicOf(request.headers.authorization)
   const meta = async (): Promise<Result<CallMeta>> => {
     const sent = metaOf(request)
@@ -59,7 +61,7 @@ export function callsOf(edge: Edge, logins: Logins, request: IncomingMessage, si
       decode: () => wholeMessage(edge, rpc.request, message),
       encode: (value: unknown) => value as Value,
     }
-    const result = await runUnary(edge, rpc, { meta: caller.value, signal }, wire, request)
+    const result = await runUnary(edge, rpc, { meta: caller.value, signal, recipient }, wire, request)
     if (result.ok || !again || !isOldToken(result.error)) return result
     // Its client has a password and no other token: another one is got for it.
     await logins.forget(basic!, caller.value.token)

@@ -2,8 +2,9 @@ import type { ServerResponse } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { MalformedError, ok, refuse, type KvError, type Result } from '@kvorum/model'
 import type { Edge } from '../../edge/edge.js'
-import { bodyBytesMax, readBody } from '../body.js'
+import { readBody } from '../body.js'
 import { whenClosed } from '../closed.js'
+import { recipientOf } from '../recipient.js'
 import type { Answer } from './answer.js'
 import { callsOf } from './calls.js'
 import { DELETE_KEY } from './deleteKey.js'
@@ -118,7 +119,7 @@ async function answerOf(
   const signal = whenGone(reply.raw)
   const query = record(operation.query).read(request.query, '?')
   const key = operation.path === '/kv/{key}' ? keyIn(request.originalUrl) : Buffer.alloc(0)
-  const body = await bodyOf(edge, operation, request)
+  const body = await bodyOf(edge, operation, request, signal)
   if (!body.ok) return problemOf(body.error)
   edge.metrics.calls.received(body.value.length)
   const exchange: Exchange = {
@@ -144,7 +145,10 @@ function whenGone(response: ServerResponse): AbortSignal {
   return gone.signal
 }
 
-const bodyOf = (edge: Edge, { body }: Operation, { raw }: FastifyRequest): Promise<Result<Buffer>> =>
-  body === undefined
-    ? Promise.resolve(ok(Buffer.alloc(0)))
-    : readBody(raw, bodyBytesMax(edge.limits.requestBytesMax))
+const bodyOf = (
+  edge: Edge,
+  { body }: Operation,
+  { raw }: FastifyRequest,
+  closed: AbortSignal,
+): Promise<Result<Buffer>> =>
+  body === undefined ? Promise.resolve(ok(Buffer.alloc(0))) : readBody(edge, raw, recipientOf(raw, closed))

@@ -53,11 +53,13 @@ export class Answers {
     return this.#ready.length - this.#sent + this.#large.size
   }
 
-  add(number: number, response: Uint8Array | LargeRange): void {
-    if (response instanceof LargeRange) void this.#addRange(number, response)
-    else if (this.#held + response.length > LIMITS.pipedAnswersBytesMax) this.#push({ number, ...UNREAD })
-    else if (response.length > LIMITS.pipedMessageBytes) void this.#addLarge(number, response)
+  /** For an answer that leaves in parts, resolves when the last has been queued or the rest dropped. */
+  add(number: number, response: Uint8Array | LargeRange): Promise<void> | null {
+    if (response instanceof LargeRange) return this.#addRange(number, response)
+    if (this.#held + response.length > LIMITS.pipedAnswersBytesMax) this.#push({ number, ...UNREAD })
+    else if (response.length > LIMITS.pipedMessageBytes) return this.#addLarge(number, response)
     else this.#push({ number, response })
+    return null
   }
 
   refuse(number: number, error: KvError): void {

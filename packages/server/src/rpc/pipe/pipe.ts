@@ -2,6 +2,7 @@ import { IdMap, refuse, type KvError } from '@kvorum/model'
 import { pb } from '@kvorum/protocol'
 import type { Carry, CarriedCall, StreamIn, Streaming, StreamOut } from '../handler.js'
 import { Answers } from './answers.js'
+import { Waiting } from './waiting.js'
 
 /** Many calls over one stream: each goes the way of a call that came alone, and answers leave as they are ready. */
 export const pipe: Streaming<'kvorum.v1.Pipe/Open'> = (edge, out, carry) =>
@@ -16,16 +17,9 @@ const NAMES: ReadonlyMap<number, Name> = new Map<number, Name>([
   [pb.PipedMethod.TXN, 'etcdserverpb.KV/Txn'],
 ])
 
-interface Waiting {
-  giveUp: () => void
-  /** By the process' clock. */
-  readonly deadline: number
-}
-
 /** How exact deadlines are. */
 const ROUND_MS = 100
 const NO_FIELDS: ReadonlyMap<string, string> = new Map()
-const nothing = (): void => undefined
 
 class Pipe implements StreamIn<pb.PipeRequest> {
   readonly #out: StreamOut<{ closing?: boolean; calls_max?: number }>
@@ -58,13 +52,20 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     if (name === undefined) return this.#refuse(number, unknownMethod(call.method))
     if (this.#waiting.size + this.#answers.waiting >= this.#callsMax) return this.#refuse(number, TOO_MANY)
     const deadline = call.timeout_ms === 0 ? Infinity : performance.now() + call.timeout_ms
-    const waiting: Waiting = { giveUp: nothing, deadline }
+    const waiting = new Waiting(this, deadline)
     this.#waiting.set(number, waiting)
-    const request = { name, request: call.request as Buffer, fields: fieldsOf(call.metadata) }
+    const request = {
+      name,
+      request: call.request as Buffer,
+      fields: fieldsOf(call.metadata),
+      recipient: waiting,
+    }
     waiting.giveUp = this.#carry(request, result => {
       this.#waiting.delete(number)
-      if (result.ok) this.#answers.add(number, result.value)
-      else this.#refuse(number, result.error)
+      if (!result.ok) this.#refuse(number, result.error)
+      const sending = result.ok ? this.#answers.add(number, result.value) : null
+      if (sending === null) waiting.end()
+      else void sending.then(() => waiting.end())
     })
     if (deadline < Infinity) this.#round ??= setTimeout(() => this.#expire(), ROUND_MS)
   }
@@ -77,7 +78,7 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     const waiting = this.#waiting.get(number)
     if (waiting === undefined) return this.#answers.drop(number)
     this.#waiting.delete(number)
-    waiting.giveUp()
+    waiting.cancel()
     this.#endIfDone()
   }
 
@@ -111,7 +112,7 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     if (this.#round !== null) clearTimeout(this.#round)
     const waiting = this.#waiting.entries()
     this.#waiting.clear()
-    for (const [, { giveUp }] of waiting) giveUp()
+    for (const [, call] of waiting) call.cancel()
     this.#answers.close()
   }
 }
