@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js'
+import { LIMITS } from '@kvorum/model'
 import { ERRORS, type Init } from '@kvorum/protocol'
 import { AskedLearner, atOnce, Attempts, TokenRefused } from './attempts.js'
 import type { CarriedOptions } from './channel.js'
@@ -16,6 +17,7 @@ import { PendingCalls, type PendingCall } from './pendingCalls.js'
 import { Convoy } from './pipe/convoy.js'
 import { Ways } from './pipe/way.js'
 import { send, type Attempt } from './send.js'
+import { SendWindow } from './sendWindow.js'
 
 /** A server refuses the token, not the request: worth one more attempt with a fresh token. */
 const TOKEN_REFUSED: ReadonlySet<string> = new Set([
@@ -82,6 +84,7 @@ export class Transport {
   /** Null: every call goes by itself. */
   readonly #ways: Ways | null
   readonly #convoy = new Convoy()
+  readonly #windows = new WeakMap<Target, SendWindow>()
 
   constructor(settings: Settings, endpoints: Endpoints, auth: AuthOptions | undefined) {
     this.settings = settings
@@ -254,7 +257,9 @@ export class Transport {
           kind,
           wasLearner,
         }
-        return await send(sent, call)
+        return await (message.length < LIMITS.largeRequestBytes
+          ? send(sent, call)
+          : this.#sendLarge(sent, attempts, call))
       } catch (error) {
         if (call.aborted !== null) throw error
         const failure = sent === null ? error : this.#failed(error, kind, sent, attempts.hasRenewedToken)
@@ -263,6 +268,15 @@ export class Transport {
         if (call.aborted !== null) throw failure
       }
     }
+  }
+
+  #sendLarge<Response>(attempt: Attempt<Response>, attempts: Attempts, call: PendingCall): Promise<Response> {
+    const { endpoint, message, kind, timeoutMs } = attempt
+    const window = this.#windows.get(endpoint) ?? new SendWindow(this.settings.clock)
+    this.#windows.set(endpoint, window)
+    return window.run(message.length, call, timeoutMs, () =>
+      send({ ...attempt, timeoutMs: attempts.timeoutMs(kind) }, call),
+    )
   }
 
   #serverFor(attempts: Attempts, route: Route | null): Target | Promise<Target> {
