@@ -38,6 +38,11 @@ export const CLIENT_CHORES: Record<string, Chore> = {
     await first(db.entries({ prefix: 'a/' }, { signal }))
     await db.delete(`a/${name}`)
   },
+  async bursts({ db }, name) {
+    await db.put(`z/${name}`, Buffer.alloc(200_000))
+    await Promise.all(Array.from({ length: 20 }, () => db.range({ prefix: `z/${name}` })))
+    await db.delete(`z/${name}`)
+  },
   async transactions({ db, signal }, name) {
     await db.txn().if(compare.missing(name)).do(op.put('a/shared', name), op.put('z/shared', name)).commit()
     await db.transact(async tx => tx.put('z/copy', String((await tx.get(`a/${name}`)) === null)), { signal })
@@ -111,6 +116,7 @@ async function succeeds(...request: Parameters<typeof send>): Promise<void> {
 async function hangUp({ url, headers }: Place, path: string): Promise<void> {
   const request = get(url + path, { headers, agent: false })
   const [response] = (await once(request, 'response')) as [IncomingMessage]
+  if (response.statusCode !== 200) throw new Error(`GET ${path} returned ${response.statusCode}`)
   await once(response, 'data')
   response.destroy()
 }
@@ -140,6 +146,7 @@ export const HTTP_CHORES: Record<string, Chore> = {
   async gateway({ url, headers }, name) {
     const body = JSON.stringify({ create_request: { key: btoa(name) } })
     const response = await fetch(`${url}/v3/watch`, { method: 'POST', headers, body })
+    if (!response.ok) throw new Error(`the watch returned ${response.status}`)
     await first(response.body!)
   },
   async serverLocks(place, name) {

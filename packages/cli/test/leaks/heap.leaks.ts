@@ -95,7 +95,7 @@ async function saveHeaps(cluster: Cluster, round: number): Promise<void> {
 
 function leaksOf(cluster: Cluster, name: string): string[] {
   const heaps = ROUNDS.map(round => readCensus(fileOf(cluster, name, round)))
-  return [...heaps[0]!.keys()].flatMap(holder => {
+  return [...heaps.at(-1)!.keys()].flatMap(holder => {
     const counts = heaps.map(heap => heap.get(holder) ?? 0)
     const grows = counts.slice(1).every((count, at) => count - counts[at]! >= REPEATS / 2)
     return grows && !MAY_GROW.some(known => known.test(holder)) ? [`${holder}: ${counts.join(', ')}`] : []
