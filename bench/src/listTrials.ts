@@ -71,7 +71,7 @@ function start(job: ListJob): { readonly result: Promise<ListResult>; readonly w
 }
 
 /** One request after the other until it is stopped; the longest of them. */
-async function probe(
+export async function probe(
   connection: Http2Connection,
   path: string,
   message: Buffer,
@@ -90,7 +90,7 @@ async function probe(
 
 const LEADER_CHANGES = 'etcd_server_leader_changes_seen_total'
 
-async function leaderChanges(cluster: Cluster, member: number): Promise<number> {
+export async function leaderChanges(cluster: Cluster, member: number): Promise<number> {
   const seen = metricMax(await cluster.metrics(member), LEADER_CHANGES)
   return Number.isNaN(seen) ? 0 : seen
 }
