@@ -100,11 +100,18 @@ const opOf = ({ request }: Call): Uint8Array => (request.kind === 'read' ? encod
 
 const wholeOf = (call: Call): Call => (call.origin.kind === 'part' ? wholeOf(call.origin.parent) : call)
 
+/** Deferring a read wastes what it has fetched. Without a crowd, that pays only for very large ones. */
+const UNCROWDED_FACTOR = 64
+
+const isCrowded = ({ state: { storeReads, tasks } }: Turn): boolean =>
+  storeReads.waiting.length > 0 || tasks.size > LIMITS.turnInputsMax
+
 function weigh(turn: Turn, call: Call, rows: StoreAnswer): void {
   const { storeReads, options } = turn.state
   const bytes = bytesOf(rows)
   call.fetchedBytes += bytes
-  if (call.fetchedBytes < options.limits.largeReadBytes || call.done) return
+  const largeFrom = options.limits.largeReadBytes * (isCrowded(turn) ? 1 : UNCROWDED_FACTOR)
+  if (call.fetchedBytes < largeFrom || call.done) return
   if (mayDefer(storeReads, call) && !hasRoom(turn)) {
     storeReads.deferred = opOf(call)
     finishCall(turn, call, DEFERRED)
