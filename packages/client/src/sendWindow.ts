@@ -26,10 +26,18 @@ export class SendWindow {
   ): Promise<Value> {
     if (this.#bytes < LIMITS.uploadsBytesMax) this.#bytes += bytes
     else await this.#wait(bytes, call, waitMs)
+    let counted = bytes
+    const release = (): void => {
+      this.#release(counted)
+      counted = 0
+    }
+    // Writes to a shard without a leader must not hold up those to other shards for long.
+    const stopTimer = this.#clock.timer(LIMITS.slowUploadMs, release)
     try {
       return await send()
     } finally {
-      this.#release(bytes)
+      stopTimer()
+      release()
     }
   }
 

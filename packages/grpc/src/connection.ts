@@ -189,15 +189,19 @@ export class Connection implements CallOwner, FrameSink {
   credit(call: Call): void {
     if (!this.#countHeld(call) || call.uncredited < call.window / 2) return
     if (call.remoteOver || call.over) return
-    if (!call.wasAnnounced && call.reader.announced > WINDOW_DEFAULT) {
-      call.wasAnnounced = true
-      call.sink?.announced?.(call.reader.announced)
-    }
+    if (!call.wasAnnounced && call.reader.announced > WINDOW_DEFAULT) this.#announce(call)
     if (call.paused) return
     this.sending.out.windowUpdate(call.id, call.uncredited + CALL_WINDOW - call.window)
     call.window = CALL_WINDOW
     call.uncredited = 0
     this.sending.schedule()
+  }
+
+  #announce(call: Call): void {
+    call.wasAnnounced = true
+    call.sink?.announced?.(call.reader.announced)
+    // Those that wait must leave room for those that go on.
+    if (call.paused && this.#held > this.#limits.heldBytesMax * WAITING_SHARE) call.fail(TOO_MUCH_HELD)
   }
 
   /** False: it was too much, and the call is over. */
@@ -207,7 +211,7 @@ export class Connection implements CallOwner, FrameSink {
     this.#held += more
     call.countedHeld = held
     if (more <= 0 || this.#held <= this.#limits.heldBytesMax) return true
-    call.fail({ code: STATUS.resourceExhausted, details: 'too many large requests on one connection' })
+    call.fail(TOO_MUCH_HELD)
     return false
   }
 
@@ -533,6 +537,12 @@ export class Connection implements CallOwner, FrameSink {
 
 /** Marks the ping that tells when the client has heard that the server is going. */
 const DRAIN_MARK = 0x6b76_6f72
+
+const WAITING_SHARE = 2 / 3
+const TOO_MUCH_HELD: Status = {
+  code: STATUS.resourceExhausted,
+  details: 'too many large requests on one connection',
+}
 
 const NO_TIMEOUT: Status = { code: STATUS.internal, details: 'grpc-timeout is not a number and a unit' }
 

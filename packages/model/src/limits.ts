@@ -55,10 +55,12 @@ export const LIMITS = {
   keptResultsBytesMax: 64 * MiB,
   /** Later pages of large ranges that are kept for other clients of the same burst. */
   sharedPagesBytesMax: 64 * MiB,
-  /** How long a large read is queued at most, if its client has no earlier deadline. */
-  largeReadWaitMs: 60_000,
+  /** How long a large read or request is queued at most, if its client has no earlier deadline. */
+  burstWaitMs: 60_000,
   /** Large requests that are being received or carried out. Every small write queues behind them. */
   uploadsBytesMax: 16 * MiB,
+  /** What has arrived of those that wait. */
+  waitingUploadsBytesMax: 256 * MiB,
   /** After this long, a large message no longer holds up those of other clients. */
   slowResponseMs: 1_000,
   slowUploadMs: 3_000,

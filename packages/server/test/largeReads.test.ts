@@ -16,6 +16,7 @@ import { LargeReads, type ReadOptions } from '#src/edge/bursts/largeReads.js'
 import { SharedPages } from '#src/edge/bursts/sharedPages.js'
 import { SharedReads, type ReadRequest } from '#src/edge/bursts/sharedReads.js'
 import { FakeNode } from './fakeNode.js'
+import { until } from './harness.js'
 
 const readOf = (key: string): ReadRequest => ({
   kind: 'read',
@@ -165,4 +166,26 @@ t.test('a call that reads again does not wait for its own share', async t => {
   const call = new Connection().call()
   await node.request(READ, call)
   t.equal(await outcome(node.request(READ, call)), 2)
+})
+
+t.test('slow reads do not pile up in the node', async t => {
+  const asked: (() => void)[] = []
+  const request = (): Promise<ClientResult> => new Promise(resolve => asked.push(() => resolve(found(1, 1))))
+  const reads = new LargeReads(Object.assign(new FakeNode(), { request }), {
+    pendingRequestsMax: 100,
+    requestTimeoutMs: 1_000,
+  })
+  let granted = 0
+  const answers = Array.from({ length: LIMITS.largeReadsMax + 1 }, (_, at) =>
+    reads.admit(readOf(`${at}`), DEFERRED, {
+      recipient: { connection: {}, whenOver: () => void granted++ },
+      signal: undefined,
+    }),
+  )
+  await until(() => granted === answers.length, 'the first shares to count as slow')
+  t.equal(asked.length, LIMITS.largeReadsMax)
+  for (const answer of asked.splice(0)) answer()
+  await until(() => asked.length === 1, 'the last read')
+  asked[0]!()
+  t.ok((await Promise.all(answers)).every(result => result.ok))
 })

@@ -9,6 +9,7 @@ import {
   type Asker,
   type ClientRequest,
   type ClientResult,
+  type ErrorCode,
   type KvError,
   type Reply,
   type ReplyHeader,
@@ -83,21 +84,34 @@ export abstract class UnaryCall implements Asker {
     this.rooms = beginUnary(edge, rpc)
     const refusal = admit(edge, rpc, this.#meta)
     if (refusal !== null) return this.end(refusal)
-    if (bytes.length < LIMITS.largeRequestBytes || this.hasRoomFor(bytes.length, () => this.#begin()))
-      this.#begin()
-    else this.#upload = 'queued'
+    if (bytes.length < LIMITS.largeRequestBytes) this.#begin()
+    else this.#beginInTurn(bytes.length)
   }
 
-  /** For a large request, which may still be arriving. If there is no room, `admitted` runs when there is. */
-  protected hasRoomFor(bytes: number, admitted: () => void): boolean {
+  /** While it is queued it does not count as pending, so that it keeps no small request out. */
+  #beginInTurn(bytes: number): void {
+    if (this.hasRoomFor(bytes, isAdmitted => this.#leaveQueue(isAdmitted ? null : 'tooManyRequests')))
+      return this.#begin()
+    this.#upload = 'queued'
+    this.#edge.state.pending--
+  }
+
+  #leaveQueue(refusal: ErrorCode | null): void {
+    this.#upload = 'asked'
+    this.#edge.state.pending++
+    if (refusal === null) this.#begin()
+    else this.end(refuse(refusal))
+  }
+
+  /** For a large request, which may still be arriving. See `Uploads.admits`. */
+  protected hasRoomFor(bytes: number, decided: (isAdmitted: boolean) => void): boolean {
     if (this.#upload !== 'none' || this.#recipient === undefined) return true
     this.#upload = 'asked'
-    return this.#edge.uploads.admits(this.#recipient, bytes, admitted)
+    return this.#edge.uploads.admits(this.#recipient, bytes, decided)
   }
 
   #begin(): void {
     const [edge, rooms] = [this.#edge, this.rooms!]
-    if (this.#upload === 'queued') this.#upload = 'asked'
     if (!isDirect(edge, this.#rpc)) return this.#throughRings()
     const request = this.#request(this.#bytes!)
     rooms.decoded = rooms.answered = performance.now()
@@ -111,7 +125,7 @@ export abstract class UnaryCall implements Asker {
     if (this.#asked !== 0) this.#edge.node.giveUp(this.#asked)
     this.#isGivenUp = true
     this.#gone?.abort()
-    if (this.#upload === 'queued') this.end(refuse('canceled'))
+    if (this.#upload === 'queued') this.#leaveQueue('canceled')
   }
 
   #request(bytes: Buffer): Result<ClientRequest> {

@@ -1,6 +1,6 @@
 import { TLSSocket } from 'node:tls'
 import { GrpcServer, type Call, type CallSink, type ClientSocket, type Head, type Status } from '@kvorum/grpc'
-import { LIMITS, type KvError, type Result } from '@kvorum/model'
+import { LIMITS, refuse, type KvError, type Result } from '@kvorum/model'
 import { remoteOf } from '@kvorum/peer'
 import { tokenOf } from '../auth/bearer.js'
 import { ThreadSocket } from '../connectionThread/threadSocket.js'
@@ -124,7 +124,9 @@ class OneMessage extends UnaryCall implements CallSink {
   }
 
   announced(length: number): void {
-    if (!this.hasRoomFor(length, () => this.#call.flow(true))) this.#call.flow(false)
+    const decided = (isAdmitted: boolean): void =>
+      isAdmitted ? this.#call.flow(true) : this.#refuse(refuse('tooManyRequests').error)
+    if (!this.hasRoomFor(length, decided)) this.#call.flow(false)
   }
 
   message(bytes: Buffer): void {

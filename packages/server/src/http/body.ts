@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http'
 import { LIMITS, ok, refuse, type Result } from '@kvorum/model'
+import { ARRIVING_BYTES } from '../edge/bursts/uploads.js'
 import type { Edge } from '../edge/edge.js'
 import type { Recipient } from '../rpc/handler.js'
+import { PipeEnd } from './pipe.js'
 
 /** A client that has not sent its whole request after this long is given up. */
 const BODY_MS = 60_000
-/** A body that has not announced its length counts as the largest possible once this much has come. */
-const UNANNOUNCED_BYTES = 64 * 1024
 
 /** JSON carries bytes as base64, four characters for three bytes. */
 export const bodyBytesMax = (requestBytesMax: number): number =>
@@ -28,10 +28,7 @@ export function readBody(
   return new Promise(resolve => {
     const chunks: Buffer[] = []
     let bytes = 0
-    const timer = setTimeout(
-      () => settle(refuse(request.isPaused() ? 'tooManyRequests' : 'canceled')),
-      BODY_MS,
-    )
+    let timer = setTimeout(() => gone(), BODY_MS)
     const settle = (result: Result<Buffer>): void => {
       clearTimeout(timer)
       request.off('data', take).off('end', done).off('close', gone).off('error', gone)
@@ -40,10 +37,20 @@ export function readBody(
       resolve(result)
     }
     const awaitRoom = (size: number): void => {
-      if (!uploads.admits(recipient, size, () => request.resume())) request.pause()
+      // Over HTTP/2, paused bodies would add up to the limit of their connection.
+      if (request.socket instanceof PipeEnd || uploads.admits(recipient, size, decided)) return
+      request.pause()
+      clearTimeout(timer)
+      recipient.whenOver(gone)
+    }
+    const decided = (isAdmitted: boolean): void => {
+      if (!isAdmitted) return settle(refuse('tooManyRequests'))
+      timer = setTimeout(gone, BODY_MS)
+      request.resume()
     }
     const take = (chunk: Buffer): void => {
-      const becomesLong = bytes < UNANNOUNCED_BYTES && bytes + chunk.length >= UNANNOUNCED_BYTES
+      const becomesLong = bytes < ARRIVING_BYTES && bytes + chunk.length >= ARRIVING_BYTES
+      // Without an announced length, it may be as large as allowed.
       if (announced === 0 && becomesLong) awaitRoom(limits.requestBytesMax)
       bytes += chunk.length
       if (bytes > bytesMax) settle(refuse('requestTooLarge'))
@@ -51,7 +58,7 @@ export function readBody(
     }
     const done = (): void => settle(ok(Buffer.concat(chunks)))
     const gone = (): void => settle(refuse('canceled'))
-    if (announced >= LIMITS.largeRequestBytes) awaitRoom(announced)
     request.on('data', take).on('end', done).on('close', gone).on('error', gone)
+    if (announced >= LIMITS.largeRequestBytes) awaitRoom(announced)
   })
 }

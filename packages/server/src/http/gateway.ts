@@ -65,7 +65,7 @@ function unaryRoute(edge: Edge, rpc: AnyUnary) {
     const patience = Patience.of(request.headers, () => gone.abort())
     if (!patience.ok) return sendError(reply, patience.error)
     whenClosed(reply.raw, () => gone.abort())
-    const recipient = recipientOf(request.raw, gone.signal)
+    const recipient = recipientOf(gone.signal)
     const body = await readBody(edge, request.raw, recipient)
     if (body.ok) edge.metrics.calls.received(body.value.length)
     const result = await run(

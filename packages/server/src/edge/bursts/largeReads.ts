@@ -29,6 +29,9 @@ type Limits = Pick<EdgeLimits, 'pendingRequestsMax' | 'requestTimeoutMs'>
 /** Reserved for a deferred read until its size is known. As many fit the budget as the node runs side by side. */
 const UNKNOWN_BYTES = LIMITS.responsesBytesMax / LIMITS.largeReadsMax
 
+const notServed = ({ signal }: Caller): ClientResult =>
+  refuse(signal?.aborted === true ? 'canceled' : 'tooManyRequests')
+
 /** Whether the node's answer to a deferrable read has to go through `LargeReads.admit`. */
 export const isLarge = (result: ClientResult): boolean =>
   result === DEFERRED || resultBytes(result) >= LIMITS.largeReadBytes
@@ -50,6 +53,12 @@ export class LargeReads {
     bytesMax: LIMITS.responsesBytesMax,
     connectionBytesMax: LIMITS.connectionResponsesBytesMax,
     slowMs: LIMITS.slowResponseMs,
+  })
+  /** Counts reads, not bytes. Slow ones would otherwise pile up in the node as their shares of the budget run out. */
+  readonly #reading = new ByteBudget({
+    bytesMax: LIMITS.largeReadsMax,
+    connectionBytesMax: Infinity,
+    slowMs: LIMITS.burstWaitMs,
   })
   #queued = 0
 
@@ -99,10 +108,10 @@ export class LargeReads {
   async #inTurn(reader: Reader, bytes: number, caller: Caller): Promise<ClientResult> {
     this.#queued++
     try {
-      const share = await this.#wait(bytes, caller)
-      if (share === null) return refuse(caller.signal?.aborted === true ? 'canceled' : 'tooManyRequests')
+      const share = await this.#wait(this.#budget, bytes, caller)
+      if (share === null) return notServed(caller)
       this.#holdUntilSent(caller.recipient, share)
-      const result = await reader.result()
+      const result = await (reader.mustRead() ? this.#readAgain(reader, caller) : reader.result())
       share.resize(resultBytes(result))
       return result
     } finally {
@@ -111,8 +120,14 @@ export class LargeReads {
     }
   }
 
+  async #readAgain(reader: Reader, caller: Caller): Promise<ClientResult> {
+    const place =
+      this.#reading.take(caller.recipient.connection, 1) ?? (await this.#wait(this.#reading, 1, caller))
+    return place === null ? notServed(caller) : reader.result().finally(() => place.release())
+  }
+
   /** Null: the client has gone, or its turn did not come in time. */
-  #wait(bytes: number, { recipient, signal }: Caller): Promise<Share | null> {
+  #wait(budget: ByteBudget, bytes: number, { recipient, signal }: Caller): Promise<Share | null> {
     return new Promise(resolve => {
       const end = (granted: Share | null): void => {
         clearTimeout(timer)
@@ -123,8 +138,8 @@ export class LargeReads {
         share.release()
         end(null)
       }
-      const share = this.#budget.wait(recipient.connection, bytes, () => end(share))
-      const timer = setTimeout(giveUp, LIMITS.largeReadWaitMs).unref()
+      const share = budget.wait(recipient.connection, bytes, () => end(share))
+      const timer = setTimeout(giveUp, LIMITS.burstWaitMs).unref()
       signal?.addEventListener('abort', giveUp)
     })
   }

@@ -5,6 +5,8 @@ export type ReadRequest = Extract<ClientRequest, { kind: 'read' }>
 
 /** One queued read. */
 export interface Reader {
+  /** Whether `result` would have to ask the node. */
+  mustRead(): boolean
   result(): Promise<ClientResult>
   /** To be called once, whether it has asked for the result or not. */
   leave(): void
@@ -44,7 +46,11 @@ export class SharedReads {
   }
 
   #alone(result: ClientResult, bytes: number): Reader {
-    return { result: () => Promise.resolve(result), leave: () => void (this.#keptBytesLeft += bytes) }
+    return {
+      mustRead: () => false,
+      result: () => Promise.resolve(result),
+      leave: () => void (this.#keptBytesLeft += bytes),
+    }
   }
 
   #inParty(request: ReadRequest): Reader {
@@ -53,11 +59,10 @@ export class SharedReads {
     this.#parties.set(name, party)
     party.size++
     const number = ++party.joined
+    const mustRead = (): boolean => number > (party.latest?.upTo ?? 0)
     return {
-      result: () =>
-        party.latest !== null && number <= party.latest.upTo
-          ? party.latest.result
-          : this.#begin(party, request),
+      mustRead,
+      result: () => (mustRead() ? this.#begin(party, request) : party.latest!.result),
       leave: () => {
         if (--party.size > 0) return
         this.#forget(party)

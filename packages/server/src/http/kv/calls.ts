@@ -39,10 +39,18 @@ const UNARY: ReadonlyMap<string, AnyUnary> = new Map(
 
 export const unaryNamed = (name: RequestRpc): AnyUnary => UNARY.get(name)!
 
-/** `signal` aborts when the client has gone. */
-export function callsOf(edge: Edge, logins: Logins, request: IncomingMessage, signal: AbortSignal): Calls {
+/**
+ * `signal` aborts when the client has gone. `staysOpen`: the request goes on to wait for changes, so a large read gives its share of
+ * the budget back at once.
+ */
+export function callsOf(
+  edge: Edge,
+  logins: Logins,
+  request: IncomingMessage,
+  signal: AbortSignal,
+  staysOpen: boolean,
+): Calls {
   const runUnary = unaryRunner(edge, callerOf)
-  const recipient = recipientOf(request, signal)
   const basic = basicOf(request.headers.authorization)
   const meta = async (): Promise<Result<CallMeta>> => {
     const sent = metaOf(request)
@@ -61,7 +69,10 @@ export function callsOf(edge: Edge, logins: Logins, request: IncomingMessage, si
       decode: () => wholeMessage(edge, rpc.request, message),
       encode: (value: unknown) => value as Value,
     }
+    const answered = staysOpen ? new AbortController() : null
+    const recipient = recipientOf(answered?.signal ?? signal)
     const result = await runUnary(edge, rpc, { meta: caller.value, signal, recipient }, wire, request)
+    answered?.abort()
     if (result.ok || !again || !isOldToken(result.error)) return result
     // Its client has a password and no other token: another one is got for it.
     await logins.forget(basic!, caller.value.token)

@@ -124,7 +124,7 @@ async function answerOf(
   edge.metrics.calls.received(body.value.length)
   const exchange: Exchange = {
     edge,
-    calls: callsOf(edge, logins, raw, signal),
+    calls: callsOf(edge, logins, raw, signal, staysOpen(request)),
     request: raw,
     listeners,
     signal,
@@ -139,6 +139,10 @@ async function answerOf(
   return operation.handle(exchange, query)
 }
 
+/** A long poll or an event stream. */
+const staysOpen = ({ query }: FastifyRequest): boolean =>
+  'wait' in (query as object) || 'watch' in (query as object)
+
 function whenGone(response: ServerResponse): AbortSignal {
   const gone = new AbortController()
   whenClosed(response, () => gone.abort())
@@ -151,4 +155,4 @@ const bodyOf = (
   { raw }: FastifyRequest,
   closed: AbortSignal,
 ): Promise<Result<Buffer>> =>
-  body === undefined ? Promise.resolve(ok(Buffer.alloc(0))) : readBody(edge, raw, recipientOf(raw, closed))
+  body === undefined ? Promise.resolve(ok(Buffer.alloc(0))) : readBody(edge, raw, recipientOf(closed))
