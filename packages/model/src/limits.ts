@@ -48,6 +48,8 @@ export const LIMITS = {
   largeReadsMax: 16,
   /** Rows of large reads that one turn decodes before it defers further ones. */
   turnLargeReadBytesMax: 2 * MiB,
+  /** So much, read in one turn or queued for one member, is a crowd. Further replies could overflow that queue and be lost. */
+  crowdedBytes: 16 * MiB,
   /** Large responses to reads that are not sent yet: of all clients, and of one connection. A burst would take gigabytes. */
   responsesBytesMax: 64 * MiB,
   connectionResponsesBytesMax: 64 * MiB,

@@ -78,7 +78,7 @@ export function firstTurn(state: NodeState, bootstrap: Bootstrap, input: TurnInp
 }
 
 function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void): Orders {
-  const { now, wall, inputs, applyBytes = LIMITS.turnApplyBytesMax } = input
+  const { now, wall, inputs, applyBytes = LIMITS.turnApplyBytesMax, isBehind = false } = input
   const it: Turn = {
     state,
     now,
@@ -89,6 +89,7 @@ function runTurn(state: NodeState, input: TurnInput, begin: (it: Turn) => void):
     outbox: new Map(),
     beats: new Map(),
     applyBytesLeft: applyBytes,
+    isBehind,
   }
   state.counters.turns++
   begin(it)

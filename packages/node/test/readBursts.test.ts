@@ -1,8 +1,8 @@
-import { DEFERRED, utf8, type ClientResult } from '@kvorum/model'
+import { DEFERRED, groupId, pointRange, rangeOp, utf8, type ClientResult } from '@kvorum/model'
 import t from 'tap'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { get, leader, pairs, put } from './requests.js'
-import { threeShards } from './threeShards.js'
+import { putOp, threeShards, write } from './threeShards.js'
 
 /** Many reads of the state store arrive together. */
 
@@ -73,3 +73,44 @@ for (const [name, create] of Object.entries(CLUSTERS)) {
     t.equal(leftOver(node), 0)
   })
 }
+
+/** `node` has no replica of the shard with the many keys. */
+function apart(): { node: MiniNode; holder: MiniNode } {
+  const cluster = threeShards({ replicas: 1, limits })
+  const holder = filled(cluster)
+  return { holder, node: cluster.nodes.find(({ state }) => !state.groups.has(groupId(1)))! }
+}
+
+for (const deferrable of [true, false])
+  t.test(
+    `reads that another member defers are deferred or sent again; deferrable: ${deferrable}`,
+    async t => {
+      const { node } = apart()
+      for (const id of IDS) ask(node, id, 'a', deferrable)
+      const sizes = finish(node, IDS).results.map(result => (result === DEFERRED ? 0 : pairs(result).length))
+      t.strictSame(new Set(sizes), new Set(deferrable ? [0, KEYS + 1] : [KEYS + 1]))
+    },
+  )
+
+t.test('a read whose large reply did not fit the queue is sent again', async t => {
+  const { node, holder } = apart()
+  let replies = 0
+  node.cluster.isLost = (parcel, to) => {
+    const isLarge = parcel.kind === 'reply' && parcel.result.ok && parcel.result.value.body.length > 100_000
+    if (!isLarge || ++replies > 1) return false
+    holder.put({ kind: 'dropped', node: to, parcels: [parcel] })
+    return true
+  }
+  t.equal(pairs(node.cluster.ask(node, get({ start: utf8('a'), end: null }))).length, KEYS + 1)
+  t.equal(replies, 2)
+})
+
+t.test('writes with large replies are applied over several turns, and do not time out meanwhile', async t => {
+  const node = leader(new MiniCluster({ nodes: 1 }))
+  node.cluster.ask(node, put('big', 'v'.repeat(1_000_000)))
+  const success = [putOp('k'), rangeOp(pointRange(utf8('big')))]
+  const ids = IDS.map(() => node.request(write({ kind: 'txn', compares: [], success, failure: [] }), 6))
+  node.cluster.until(() => node.results.has(ids[0]!))
+  t.ok(ids.filter(id => node.results.has(id)).length <= 4)
+  t.ok(finish(node, ids).results.every(result => result.ok))
+})

@@ -1,6 +1,7 @@
 import {
   assert,
   encodeReply,
+  LIMITS,
   ok,
   type AuthState,
   type Entry,
@@ -96,6 +97,10 @@ const authChargeOf = (before: AuthState, { users, roles, tokens }: AuthState): n
 
 /** The same for each shard: a change of one copies the whole map, or the places of all. */
 const SHARD_CHARGE_BYTES = 8
+
+/** A small entry can have a large reply, such as a transaction that reads. Copying bytes is much cheaper than applying them. */
+const replyChargeOf = ({ result }: Applied): number =>
+  result.ok && result.value.length >= LIMITS.largeReadBytes ? result.value.length / 16 : 0
 
 /** Takes up the next batch if there is one, and applies as much as one turn may. */
 export function driveApply(turn: Turn, group: Group): void {
@@ -353,6 +358,7 @@ function entryWorked(turn: Turn, group: Group, pending: Pending, outcome: ShardO
   applying.at++
   const meta = machine.meta === null ? null : applyToMeta(turn, group, pending.entry)
   const applied = shownOf(outcome) ?? meta
+  if (applied !== null) turn.applyBytesLeft -= replyChargeOf(applied)
   const right = outcome.kind === 'split' ? outcome.right : null
   if (right !== null) splitHere(turn, group, pending.entry.index, right)
   if (pending.right !== null) absorbHere(turn, group, pending.right.group)

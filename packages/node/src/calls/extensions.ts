@@ -9,7 +9,9 @@ export const EXTENSION_MS = 1_000
 
 export function isStillWorking(turn: Turn, call: Call): boolean {
   const group = call.group === null ? undefined : turn.state.groups.get(call.group)
-  return isBeingApplied(turn, group, call) || isCompacting(turn, group, call)
+  return (
+    isBeingApplied(turn, group, call) || isAppliedSoon(turn, group, call) || isCompacting(turn, group, call)
+  )
 }
 
 /**
@@ -22,6 +24,13 @@ function isBeingApplied(turn: Turn, group: Group | undefined, call: Call): boole
   if (hidden !== null && hidden.worked !== null && turn.now - hidden.workedAt > EXTENSION_MS) return false
   return current !== undefined && group?.proposals.get(current.entry.index)?.call === call
 }
+
+/** Its entry is in the batch that is being applied, and that batch is making progress. */
+const isAppliedSoon = ({ now }: Turn, group: Group | undefined, call: Call): boolean =>
+  call.stage === 'apply' &&
+  group !== undefined &&
+  group.applying.batch.some(({ entry }) => group.proposals.get(entry.index)?.call === call) &&
+  now - group.applying.since < EXTENSION_MS
 
 export const isPhysicalCompaction = (request: ClientRequest): boolean =>
   request.kind === 'compact' && request.physical

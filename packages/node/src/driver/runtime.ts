@@ -1,5 +1,6 @@
 import {
   IdMap,
+  LIMITS,
   refuse,
   type Asker,
   type AuthState,
@@ -358,7 +359,13 @@ export class NodeRuntime implements KvNode {
     const bounds = this.#pace.bounds()
     const inputs = this.#inbox.take(bounds.inputs)
     try {
-      const input = { now: clock.monotonic(), wall: clock.wall(), inputs, applyBytes: bounds.applyBytes }
+      const input = {
+        now: clock.monotonic(),
+        wall: clock.wall(),
+        inputs,
+        applyBytes: bounds.applyBytes,
+        isBehind: this.#isBehind(),
+      }
       const { value: orders, microseconds } = this.meter.measure(() => take(input))
       this.#pace.took(microseconds, orders.again || this.#inbox.length > 0)
       this.#carryOut(orders)
@@ -367,6 +374,14 @@ export class NodeRuntime implements KvNode {
       this.#failInternally(error)
       return false
     }
+  }
+
+  #isBehind(): boolean {
+    // The queues matter only to reads of the store.
+    if (this.#state.tasks.size === 0) return this.#inbox.isLong
+    for (const peer of this.#state.peers.keys())
+      if ((this.#transport?.queuedBytes(peer) ?? 0) >= LIMITS.crowdedBytes) return true
+    return this.#inbox.isLong
   }
 
   #carryOut(orders: Orders): void {

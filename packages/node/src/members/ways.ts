@@ -155,10 +155,17 @@ export function parcelsDropped(turn: Turn, node: NodeId, parcels: readonly Parce
     const to = parcel.kind === 'relay' ? parcel.to : node
     const message = parcel.kind === 'relay' ? parcel.message : parcel
     if (message.kind === 'request') forwardDropped(turn, message.id)
+    if (message.kind === 'reply') replyDropped(turn, to, message)
     if (message.kind === 'raft') lost(to, message.group)
     if (message.kind === 'heartbeats') for (const beat of message.beats) lost(to, beat.group)
   }
   for (const [to, some] of touched) markUnreachable(turn, to, some)
+}
+
+/** A large reply may not have fitted the queue. The news of that does, and saves the asking node from waiting for its deadline. */
+function replyDropped(turn: Turn, to: NodeId, { id, result }: Extract<Parcel, { kind: 'reply' }>): void {
+  if (result.ok && result.value.body.length >= LIMITS.largeReadBytes)
+    sendTo(turn, to, { kind: 'reply', id, result: refuse('timeoutConnectionLost', { outcome: 'unknown' }) })
 }
 
 /** The peer reaches this node again, or only through another: its answers of before may be lost. */

@@ -1,4 +1,14 @@
-import { DEFERRED, EMPTY, equalBytes, encodeOp, LIMITS, Queue, type StoreAnswer } from '@kvorum/model'
+import {
+  DEFERRED,
+  EMPTY,
+  encodeOp,
+  equalBytes,
+  LIMITS,
+  Queue,
+  type ClientResult,
+  type Millis,
+  type StoreAnswer,
+} from '@kvorum/model'
 import { finishCall, type Call } from '../calls/calls.js'
 import { takeId, type Turn } from '../state/state.js'
 import type { FetchOrder } from '../state/types.js'
@@ -19,8 +29,8 @@ export interface StoreReads {
   readonly large: Set<Call>
   /** Fetched for large reads in this turn. */
   largeBytes: number
-  /** The encoded operation that was last deferred, while reads wait. The same would only be fetched to be deferred too. */
-  deferred: Uint8Array | null
+  /** The last read of a crowd that found no room. Equal ones that arrive by `until` follow it, to be read once for all. */
+  deferred: { readonly op: Uint8Array; readonly until: Millis } | null
 }
 
 export const createStoreReads = (): StoreReads => ({
@@ -80,21 +90,44 @@ export function driveStoreReads(turn: Turn): void {
     (waiting.first!.call.done || scanning.size < options.limits.scanningReadsMax)
   ) {
     const { call, fetch } = waiting.shift()!
-    if (isKnownLarge(storeReads, wholeOf(call))) finishCall(turn, wholeOf(call), DEFERRED)
+    if (isKnownLarge(turn, wholeOf(call))) finishCall(turn, wholeOf(call), DEFERRED)
     if (call.done) dropTask(turn, fetch.id)
     else if (tasks.get(fetch.id) !== undefined) {
       scanning.add(call)
       turn.out.fetch.push(fetch)
     }
   }
-  if (waiting.length === 0) storeReads.deferred = null
+  if (!isCrowded(turn)) storeReads.deferred = null
 }
 
-const isKnownLarge = (reads: StoreReads, call: Call): boolean =>
-  reads.deferred !== null && mayDefer(reads, call) && equalBytes(opOf(call), reads.deferred)
+function isKnownLarge(turn: Turn, call: Call): boolean {
+  const { deferred } = turn.state.storeReads
+  return (
+    deferred !== null &&
+    call.arrived <= deferred.until &&
+    mayDefer(turn, call) &&
+    equalBytes(opOf(call), deferred.op)
+  )
+}
 
-const mayDefer = ({ large }: StoreReads, call: Call): boolean =>
-  call.origin.kind === 'client' && call.origin.deferrable && call.request.kind === 'read' && !large.has(call)
+/** A member of an older release passes the refusal on to its client, so other members get it only in a crowd. */
+const mayDefer = (turn: Turn, call: Call): boolean =>
+  !turn.state.storeReads.large.has(call) &&
+  (isDeferrable(call) || (call.origin.kind === 'peer' && isCrowded(turn)))
+
+const isDeferrable = ({ origin, request }: Call): boolean =>
+  origin.kind === 'client' && origin.deferrable && request.kind === 'read'
+
+/** Whether another member has deferred a read, or had no room to send its result. */
+export const isCrowdedOut = (result: ClientResult): boolean =>
+  !result.ok && (result.error.code === 'tooManyRequests' || result.error.code === 'timeoutConnectionLost')
+
+/** Such a read goes to the edge's queue if it can. Otherwise it is sent again after a heartbeat. */
+export function readLater(turn: Turn, call: Call): void {
+  call.mayHaveEffect = false
+  if (isDeferrable(wholeOf(call))) finishCall(turn, wholeOf(call), DEFERRED)
+  else turn.state.unplaced.push(call)
+}
 
 const opOf = ({ request }: Call): Uint8Array => (request.kind === 'read' ? encodeOp(request.op) : EMPTY)
 
@@ -103,17 +136,22 @@ const wholeOf = (call: Call): Call => (call.origin.kind === 'part' ? wholeOf(cal
 /** Deferring a read wastes what it has fetched. Without a crowd, that pays only for very large ones. */
 const UNCROWDED_FACTOR = 64
 
-const isCrowded = ({ state: { storeReads, tasks } }: Turn): boolean =>
-  storeReads.waiting.length > 0 || tasks.size > LIMITS.turnInputsMax
+const isCrowded = ({ isBehind, state: { storeReads, tasks } }: Turn): boolean =>
+  isBehind ||
+  storeReads.largeBytes >= LIMITS.crowdedBytes ||
+  storeReads.waiting.length > 0 ||
+  tasks.size > LIMITS.turnInputsMax
 
 function weigh(turn: Turn, call: Call, rows: StoreAnswer): void {
   const { storeReads, options } = turn.state
   const bytes = bytesOf(rows)
   call.fetchedBytes += bytes
+  if (call.fetchedBytes < options.limits.largeReadBytes || call.done) return
   const largeFrom = options.limits.largeReadBytes * (isCrowded(turn) ? 1 : UNCROWDED_FACTOR)
-  if (call.fetchedBytes < largeFrom || call.done) return
-  if (mayDefer(storeReads, call) && !hasRoom(turn)) {
-    storeReads.deferred = opOf(call)
+  if (call.fetchedBytes < largeFrom) storeReads.largeBytes += bytes
+  else if (isKnownLarge(turn, call)) finishCall(turn, call, DEFERRED)
+  else if (mayDefer(turn, call) && !hasRoom(turn)) {
+    storeReads.deferred = { op: opOf(call), until: turn.now + options.heartbeatMs / 2 }
     finishCall(turn, call, DEFERRED)
   } else {
     storeReads.large.add(call)

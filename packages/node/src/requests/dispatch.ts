@@ -31,6 +31,7 @@ import { probesStore, probeStore } from '../reads/probe.js'
 import { readAtOnce } from '../reads/readAtOnce.js'
 import { answersRecently } from '../reads/recentRevision.js'
 import { hasReadNewer, queueRead, readAt } from '../reads/reads.js'
+import { isCrowdedOut, readLater } from '../reads/storeReads.js'
 import { compactShards } from '../revisions/compactShards.js'
 import { staysOnlyShard } from '../revisions/denseSwitch.js'
 import { queueResolve } from '../revisions/leaderRevisions.js'
@@ -132,6 +133,7 @@ export function receiveReply(turn: Turn, from: NodeId, id: number, result: Clien
   const untaken = !result.ok && result.error.outcome === 'notApplied'
   const isAnswer = !untaken || !RETRIED.has(result.error.code)
   if (call.group !== null) noteRemote(turn.state, call.group, from, isAnswer)
+  if (call.request.kind === 'read' && isCrowdedOut(result)) return readLater(turn, call)
   if (untaken && result.error.code === 'staleRoute') {
     learnRoute(turn.state, result.error)
     callMoved(turn, group ?? null, call)

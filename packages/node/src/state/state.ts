@@ -329,6 +329,8 @@ export interface Turn {
   readonly beats: Map<NodeId, GroupMessage<Message>[]>
   /** How much more this turn may apply, over all groups; see apply.ts. */
   applyBytesLeft: number
+  /** See `TurnInput`. */
+  readonly isBehind: boolean
 }
 
 export function note(turn: Turn, level: Note['level'], text: string, facts: Note['facts'] = {}): void {

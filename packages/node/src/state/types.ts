@@ -86,6 +86,8 @@ export interface TurnInput {
   readonly inputs: readonly Input[]
   /** Bytes of committed entries that the turn may apply: `turnApplyBytesMax` unless less is asked for. */
   readonly applyBytes?: number
+  /** More inputs wait than the next turn can take, or much is queued for another member. */
+  readonly isBehind?: boolean
 }
 
 /** One write and one sync for everything in it. */
