@@ -21,7 +21,7 @@ const SHORT = 32 * 1024
 function crowd(edge: Edge, count: number, bytes: number): () => void {
   const told: (() => void)[] = []
   const call = { connection: {}, whenOver: (tell: () => void) => void told.push(tell) }
-  for (let at = 0; at < count; at++) edge.uploads.admits(call, bytes, () => undefined)
+  for (let at = 0; at < count; at++) edge.uploads.admits({ ...call }, bytes, () => undefined)
   return () => told.forEach(tell => tell())
 }
 
@@ -97,6 +97,7 @@ t.test('a queued call is not pending, and is never carried out once it is cancel
   }
   const [cancel] = [put('cancelled'), put('kept')]
   t.equal(edge.state.pending, 0)
+  t.match(await edge.metrics.render(), /^kvorum_large_requests_queued 2$/m)
   cancel()
   makeRoom()
   await until(() => answered.length > 0, 'an answer')

@@ -181,11 +181,13 @@ export function createEdge(
   }
   const pages = new PageRoom()
   const reads = new LargeReads(node, limits)
+  const uploads = new Uploads()
   const quotas =
     limits.quotas.length === 0 ? null : new Quotas({ node, limits, logger, pages }, limits.quotas)
   const metrics = createMetrics(registry, node, {
     leaderChanges: leader.changes,
     pendingEvents: () => state.pendingEvents,
+    queuedLarge: () => reads.queued + uploads.queued,
     tls,
     quotas,
   })
@@ -218,7 +220,7 @@ export function createEdge(
     pages,
     sharedPages: new SharedPages(),
     reads,
-    uploads: new Uploads(),
+    uploads,
   }
 }
 

@@ -23,6 +23,8 @@ export interface MetricSources {
   readonly leaderChanges: () => number
   /** Events of watches that wait for their connections. */
   readonly pendingEvents: () => number
+  /** Large reads and requests that wait their turn. */
+  readonly queuedLarge: () => number
   readonly tls: () => TlsStatus
   /** Null: there are none. */
   readonly quotas: Quotas | null

@@ -104,7 +104,8 @@ export interface NodeMetrics {
 export function createNodeMetrics(
   registry: Registry,
   node: KvNode,
-  edge: Pick<MetricSources, 'leaderChanges' | 'pendingEvents'> & Pick<CallMetrics, 'failedWrites'>,
+  edge: Pick<MetricSources, 'leaderChanges' | 'pendingEvents' | 'queuedLarge'> &
+    Pick<CallMetrics, 'failedWrites'>,
 ): NodeMetrics {
   const registers = [registry]
   const gauges = READINGS.map(([name, help, read]) => ({ gauge: new Gauge({ name, help, registers }), read }))
@@ -116,6 +117,11 @@ export function createNodeMetrics(
   const pendingEvents = new Gauge({
     name: 'etcd_debugging_mvcc_pending_events_total',
     help: 'Watch events waiting to be sent to clients.',
+    registers,
+  })
+  const queuedLarge = new Gauge({
+    name: 'kvorum_large_requests_queued',
+    help: 'Large reads and writes that are waiting their turn.',
     registers,
   })
   const identity = (name: string, help: string, label: string, value: string): void =>
@@ -138,6 +144,7 @@ export function createNodeMetrics(
       readMembers(status)
       readProposals(status)
       isLeader.set(flag(status.leader !== 0n && status.leader === node.self))
+      queuedLarge.set(edge.queuedLarge())
       pendingEvents.set(edge.pendingEvents())
       const { mvccKeys: _, ...ofNode } = status.counters
       const counters: Record<string, number> = {

@@ -17,7 +17,12 @@ export class Uploads {
   /** Two lines, so that a request of some kilobytes does not wait behind a thousand of a megabyte. */
   readonly #short = createBudget()
   readonly #long = createBudget()
+  readonly #waiting = new Set<Recipient>()
   #arrivedBytes = 0
+
+  get queued(): number {
+    return this.#waiting.size
+  }
 
   /**
    * Whether a request of `bytes` may go on now. If not, `decided` runs later, unless the call is over by then. It gets false if the
@@ -32,12 +37,12 @@ export class Uploads {
   }
 
   #wait(budget: ByteBudget, call: Recipient, bytes: number, decided: (isAdmitted: boolean) => void): void {
-    let arrived = Math.min(bytes, ARRIVING_BYTES)
+    const arrived = Math.min(bytes, ARRIVING_BYTES)
+    this.#waiting.add(call)
     this.#arrivedBytes += arrived
     const leave = (isAdmitted: boolean): boolean => {
       clearTimeout(timer)
-      this.#arrivedBytes -= arrived
-      arrived = 0
+      if (this.#waiting.delete(call)) this.#arrivedBytes -= arrived
       if (!isAdmitted) share.release()
       return isAdmitted
     }
