@@ -29,6 +29,10 @@ export class Pacer {
     return true
   }
 
+  get waiting(): number {
+    return this.#late.length
+  }
+
   later(handle: () => void): void {
     this.#late.push(handle)
   }
