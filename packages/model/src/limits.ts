@@ -95,9 +95,14 @@ export const LIMITS = {
   authNameBytesMax: 1024,
   /** Tokens that are good at a time; the oldest goes for a new one. */
   authTokensMax: 4_096,
+  /** With this many, logins of one user share tokens. Otherwise a large fleet would keep pushing out its own. */
+  authTokensUnshared: 256,
   /** Passwords hashed at a time, and those that wait: each takes a thread and 32 MiB for a tenth of a second. */
   passwordHashesMax: 2,
   passwordQueueMax: 64,
+  /** Logins that wait for their turn, about 10,000, and for how long. Anybody can send them. */
+  waitingLoginsBytesMax: 10 * MiB,
+  loginWaitMs: 30_000,
   /** Names and addresses that gave wrong passwords and are remembered; the oldest goes for a new one. */
   loginFailuresMax: 4_096,
   /** Requests under way, and open watches, that one user may have at one member by default. */

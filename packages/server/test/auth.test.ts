@@ -160,20 +160,6 @@ t.test('wrong passwords at the server: known and unknown users alike, and nobody
   }),
 )
 
-t.test('many wrong passwords at once are not all looked at', async t => {
-  const passwords = new Passwords(4)
-  const stored = await passwords.hash('right')
-  let failed = 0
-  const attempts = Array.from({ length: 20 }, async () => {
-    const right = await passwords.verify('wrong', stored.ok ? stored.value : bytes(''), () => failed < 3)
-    if (right.ok && !right.value) failed++
-    return right.ok
-  })
-  const looked = (await Promise.all(attempts)).filter(Boolean).length
-  t.ok(looked >= 3 && looked <= 3 + 2 * LIMITS.passwordHashesMax, `${looked}`)
-  t.match(await passwords.verify('right', stored.ok ? stored.value : bytes('')), { ok: true, value: true })
-})
-
 t.test('one user has so many requests under way, and the others theirs', t =>
   withServer(
     t,

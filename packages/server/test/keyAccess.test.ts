@@ -48,11 +48,26 @@ t.test('users: by token and by password', t =>
         body: { code: 'authTokenInvalid' },
       })
     const issued = (): number => server.node.meta.auth.tokens.size
+    await ask(server, 'GET', '/w/1', undefined, basic('writer'))
     const before = issued()
     await Promise.all(Array.from({ length: 5 }, () => ask(server, 'GET', '/w/1', undefined, basic('writer'))))
     t.equal(issued(), before, 'the password is looked at once')
     server.node.meta.auth = { ...server.node.meta.auth, tokens: new Map() }
     t.equal((await ask(server, 'GET', '/w/1', undefined, basic('writer'))).status, 200, 'a new token is got')
+  }),
+)
+
+t.test('a password that is in use cannot be guessed without waiting', t =>
+  withServer(t, async (_caller, server) => {
+    await withUsers(server)
+    const statusWith = async (password: string): Promise<number> =>
+      (await ask(server, 'GET', '/r/?prefix', undefined, basic('reader', password))).status
+    t.equal(await statusWith(PASSWORD), 200)
+    const now = performance.now()
+    t.capture(performance, 'now', () => now)
+    for (let guess = 0; guess < 5; guess++) t.equal(await statusWith(`guess ${guess}`), 401)
+    t.equal(await statusWith('another guess'), 429)
+    t.equal(await statusWith(PASSWORD), 429, 'the right guess gets the same response')
   }),
 )
 

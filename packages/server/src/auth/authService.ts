@@ -3,6 +3,7 @@ import { ok, refuse } from '@kvorum/model'
 import { decide, rightsOf, type Requirement, type Rights } from '@kvorum/placement'
 import type { CallMeta } from '../rpc/handler.js'
 import { LoginBackoff } from './loginBackoff.js'
+import { LoginQueue } from './loginQueue.js'
 import { Passwords } from './passwords.js'
 import type { Tokens } from './tokens.js'
 import { UserShares } from './userShares.js'
@@ -36,6 +37,7 @@ export class AuthService {
   readonly tokens: Tokens
   readonly passwords = new Passwords()
   readonly logins: LoginBackoff
+  readonly loginQueue: LoginQueue
   /** Unary requests under way, grants of leases among them, and open watches, of each user. */
   readonly requests: UserShares
   readonly grants: UserShares
@@ -56,6 +58,7 @@ export class AuthService {
   constructor(tokens: Tokens, limits: AuthLimits, now?: () => number) {
     this.tokens = tokens
     this.logins = new LoginBackoff(now)
+    this.loginQueue = new LoginQueue(now)
     this.#barrierMs = limits.requestTimeoutMs
     this.requests = new UserShares(limits.requestsPerUserMax)
     this.waits = new UserShares(limits.requestsPerUserMax)

@@ -1,4 +1,4 @@
-import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
+import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 import { bcryptText, verifyBcrypt } from './bcryptHash.js'
 import { EMPTY, LIMITS, ok, refuse, type Result } from '@kvorum/model'
 
@@ -24,6 +24,9 @@ export const hashFromEtcd = (hash: Uint8Array): Uint8Array => (hash.length === 0
  */
 export class Passwords {
   readonly #logN: number
+  readonly #secret = randomBytes(32)
+  /** By stored hash: a quick, keyed hash of the password that matched it. It goes when the password is changed. */
+  readonly #matched = new WeakMap<Uint8Array, Buffer>()
   #running = 0
   readonly #waiting: (() => void)[] = []
 
@@ -41,20 +44,27 @@ export class Passwords {
 
   /**
    * Whether the password is the one of `stored`. Without a stored one (no such user, or one without a password)
-   * it takes as long, and is wrong. One that came from etcd with a snapshot is a bcrypt hash. `isWanted` is asked when
-   * its turn has come: others that waited with it may have been wrong meanwhile.
+   * it takes as long, and is wrong. One that came from etcd with a snapshot is a bcrypt hash.
+   *
+   * A password that was right before is recognised at once. So the caller must count a wrong one before it lets many more be tried.
    */
-  async verify(
-    password: string,
-    stored: Uint8Array,
-    isWanted: () => boolean = () => true,
-  ): Promise<Result<boolean>> {
+  async verify(password: string, stored: Uint8Array): Promise<Result<boolean>> {
+    // Refusing only the wrong ones would give the right one away.
+    if (this.#waiting.length >= LIMITS.passwordQueueMax) return refuse('tooManyRequests')
+    const quick = createHmac('sha256', this.#secret).update(stored).update(password).digest()
+    if (timingSafeEqual(quick, this.#matched.get(stored) ?? NO_HASH)) return ok(true)
+    const right = await this.#verifySlowly(password, stored)
+    if (right.ok && right.value) this.#matched.set(stored, quick)
+    return right
+  }
+
+  async #verifySlowly(password: string, stored: Uint8Array): Promise<Result<boolean>> {
     const bcrypt = bcryptText(stored)
-    if (bcrypt !== null) return this.#limited(() => verifyBcrypt(password, bcrypt), isWanted)
+    if (bcrypt !== null) return this.#limited(() => verifyBcrypt(password, bcrypt))
     const known = stored.length === HEAD_BYTES + SALT_BYTES + HASH_BYTES && stored[0] === FORMAT
     const [, logN = this.#logN, block = BLOCK, parallel = PARALLEL] = known ? stored : EMPTY
     const salt = known ? stored.subarray(HEAD_BYTES, HEAD_BYTES + SALT_BYTES) : NO_SALT
-    const derived = await this.#derive(password, salt, [logN, block, parallel], isWanted)
+    const derived = await this.#derive(password, salt, [logN, block, parallel])
     if (!derived.ok) return derived
     const expected = known ? stored.subarray(HEAD_BYTES + SALT_BYTES) : NO_HASH
     return ok(timingSafeEqual(derived.value, expected) && known)
@@ -64,21 +74,17 @@ export class Passwords {
     password: string,
     salt: Uint8Array,
     [logN, r, p]: readonly [number, number, number],
-    isWanted?: () => boolean,
   ): Promise<Result<Buffer>> {
-    return this.#limited(() => derive(password, salt, 2 ** logN, r, p), isWanted)
+    return this.#limited(() => derive(password, salt, 2 ** logN, r, p))
   }
 
-  async #limited<Value>(
-    work: () => Promise<Value>,
-    isWanted: () => boolean = () => true,
-  ): Promise<Result<Value>> {
+  async #limited<Value>(work: () => Promise<Value>): Promise<Result<Value>> {
     if (this.#running >= LIMITS.passwordHashesMax) {
       if (this.#waiting.length >= LIMITS.passwordQueueMax) return refuse('tooManyRequests')
       await new Promise<void>(resolve => this.#waiting.push(resolve))
     } else this.#running++
     try {
-      return isWanted() ? ok(await work()) : refuse('tooManyRequests')
+      return ok(await work())
     } finally {
       const next = this.#waiting.shift()
       if (next === undefined) this.#running--

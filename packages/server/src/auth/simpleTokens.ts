@@ -8,6 +8,15 @@ const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
 const LETTER_COUNT = 16
 const FORM = /^([A-Za-z]{16})\.(\d{1,16})$/
 
+const SHARED_MS = 60_000
+
+/** A token that later logins of its user may get too. */
+interface Shared {
+  readonly token: string
+  readonly hash: string
+  readonly credentialRevision: number
+}
+
 const hashOf = (letters: string): string => createHash('sha256').update(letters).digest('hex')
 
 const metaRequest = (command: AuthCommand): ClientRequest => ({
@@ -17,21 +26,42 @@ const metaRequest = (command: AuthCommand): ClientRequest => ({
 })
 
 /**
- * etcd's tokens: letters and the number of the log entry that issued them. The letters leave this process once, to
- * the client; the log and every member hold their hash. A token that is used lives on: before its time is up, and
+ * etcd's tokens: letters and the number of the log entry that issued them. The letters go only to clients that
+ * log in; the log and every member hold their hash. A token that is used lives on: before its time is up, and
  * seldom, the members are told to add to it.
  */
 export class SimpleTokens implements Tokens {
   readonly #ttlMs: number
   readonly #used = new Set<string>()
+  /** By user. */
+  readonly #shared = new Map<string, Shared>()
   #renewing = false
 
   constructor(ttlMs: number) {
     this.#ttlMs = ttlMs
   }
 
-  async issue(node: KvNode, user: AuthUser): Promise<Result<string>> {
+  async issue(node: KvNode, user: AuthUser, { tokens }: AuthState): Promise<Result<string>> {
+    const shared = this.#shared.get(user.name)
+    const isUsable =
+      shared?.credentialRevision === user.credentialRevision &&
+      (tokens.get(shared.hash)?.expires ?? 0) - Date.now() >= this.#ttlMs
+    if (isUsable) return ok(shared.token)
     const letters = Array.from({ length: LETTER_COUNT }, () => LETTERS[randomInt(LETTERS.length)]).join('')
+    const issued = await this.#record(node, user, letters)
+    if (issued.ok && tokens.size >= LIMITS.authTokensUnshared)
+      this.#share(user, issued.value, hashOf(letters))
+    return issued
+  }
+
+  /** An earlier token is kept: on a follower, the newest one is often not applied yet. */
+  #share({ name, credentialRevision }: AuthUser, token: string, hash: string): void {
+    if (this.#shared.get(name)?.credentialRevision === credentialRevision) return
+    this.#shared.set(name, { token, hash, credentialRevision })
+    setTimeout(() => this.#shared.delete(name), Math.min(SHARED_MS, this.#ttlMs / 4)).unref()
+  }
+
+  async #record(node: KvNode, user: AuthUser, letters: string): Promise<Result<string>> {
     const issued = await node.request(
       metaRequest({
         kind: 'tokenIssue',

@@ -80,7 +80,8 @@ export function admit(edge: Edge, { labels }: AnyHandler, meta: CallMeta): Refus
 }
 
 /** Queued large reads have a limit of their own, and do not keep small requests out. */
-const inProgress = ({ state, reads }: Edge): number => state.pending - reads.queued
+const inProgress = ({ state, reads, auth }: Edge): number =>
+  state.pending - reads.queued - auth.loginQueue.waiting
 
 const isShed = ({ state }: Edge, { service }: AnyHandler['labels'], pending: number): boolean =>
   service === SHED_SERVICE && state.overload?.admits(pending) === false

@@ -72,29 +72,39 @@ export const authStatus: Unary<'etcdserverpb.Auth/AuthStatus'> = async (edge, _r
  * An unknown user, one without a password and a wrong password take as long and get the same answer; who was wrong
  * too often is told that it is too much, and the right password does not help either.
  */
-export const authenticate: Unary<'etcdserverpb.Auth/Authenticate'> = async (
-  edge,
-  { name, password },
-  call,
-) => {
+export const authenticate: Unary<'etcdserverpb.Auth/Authenticate'> = async (edge, request, call) => {
   const fresh = await freshState(edge, call)
   if (!fresh.ok) return fresh
-  const state = fresh.value
-  if (!state.enabled) return refuse('authNotEnabled')
-  const { logins, passwords } = edge.auth
+  if (!fresh.value.enabled) return refuse('authNotEnabled')
+  const { logins, loginQueue } = edge.auth
+  const { name, password } = request
   const { host } = call.meta
-  const mayTry = (): boolean => logins.waitMs(name, host) === 0
-  if (!mayTry()) return refuse('tooManyRequests')
+  if (logins.waitMs(name, host) > 0) return refuse('tooManyRequests')
+  const token = await loginQueue.run(host, name.length + password.length, () => logIn(edge, request, call))
+  return token.ok ? ok({ header: headerNow(edge), token: token.value }) : token
+}
+
+/** Returns a token. Much may have changed while the login waited for its turn. */
+async function logIn(
+  { auth, node, state: { stopping } }: Edge,
+  { name, password }: pb.AuthenticateRequest,
+  { signal, meta: { host } }: Call,
+): Promise<Result<string>> {
+  const state = node.auth()
+  if (stopping) return refuse('stopped')
+  if (signal.aborted) return refuse('canceled')
+  if (state === null) return refuse('noLeader')
+  if (!state.enabled) return refuse('authNotEnabled')
+  if (auth.logins.waitMs(name, host) > 0) return refuse('tooManyRequests')
   const user = state.users.get(name)
-  const right = await passwords.verify(password, user?.password ?? EMPTY, mayTry)
+  const right = await auth.passwords.verify(password, user?.password ?? EMPTY)
   if (!right.ok) return right
   if (!right.value || user === undefined) {
-    logins.failed(name, host)
+    auth.logins.failed(name, host)
     return refuse('authFailed')
   }
-  logins.succeeded(name, host)
-  const token = await edge.auth.tokens.issue(edge.node, user, state)
-  return token.ok ? ok({ header: headerNow(edge), token: token.value }) : token
+  auth.logins.succeeded(name, host)
+  return auth.tokens.issue(node, user, state)
 }
 
 /** What a client says to have hashed itself is ignored, as in etcd. */

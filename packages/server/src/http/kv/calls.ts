@@ -75,7 +75,7 @@ export function callsOf(
     answered?.abort()
     if (result.ok || !again || !isOldToken(result.error)) return result
     // Its client has a password and no other token: another one is got for it.
-    await logins.forget(basic!, caller.value.token)
+    await logins.forget(basic!, caller.value)
     return run(rpc, message, false)
   }
   return { run, meta, ask: (name, message) => run(unaryNamed(name), message) }

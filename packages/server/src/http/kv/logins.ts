@@ -22,41 +22,51 @@ export function basicOf(authorization: string | undefined): Basic | null {
 
 const AUTHENTICATE = REGISTRY.find(rpc => rpc.name === 'etcdserverpb.Auth/Authenticate') as AnyUnary
 
+interface Login {
+  readonly passwordHash: string
+  readonly token: Promise<Result<string>>
+}
+
 /**
- * Tokens for those who send their password with every request: looking at a password takes a tenth of a second, so that
- * is done once for each. Passwords themselves are not kept.
+ * Tokens for those who send their password with every request, so that they log in only once. Passwords themselves are not kept.
+ *
+ * Only the last login of a name from an address is remembered, right or wrong. If the right one stayed, guesses could be tried
+ * against it without waiting.
  */
 export class Logins {
   readonly #edge: Edge
   readonly #secret = randomBytes(32)
-  /** By hash of name and password; the one that was used last is at the end. */
-  readonly #tokens = new Map<string, Promise<Result<string>>>()
+  /** By hash of name and address; the one that was used last is at the end. */
+  readonly #logins = new Map<string, Login>()
 
   constructor(edge: Edge) {
     this.#edge = edge
   }
 
   async tokenOf(basic: Basic, meta: CallMeta): Promise<Result<string>> {
-    const id = this.#idOf(basic)
-    const token = this.#tokens.get(id) ?? this.#signIn(basic, meta)
-    this.#tokens.delete(id)
-    this.#tokens.set(id, token)
-    for (const oldest of this.#tokens.keys()) {
-      if (this.#tokens.size <= LIMITS.authTokensMax) break
-      this.#tokens.delete(oldest)
+    const id = this.#hashOf(basic.name, meta.host)
+    const passwordHash = this.#hashOf(basic.name, basic.password)
+    const last = this.#logins.get(id)
+    const login =
+      last?.passwordHash === passwordHash ? last : { passwordHash, token: this.#signIn(basic, meta) }
+    this.#logins.delete(id)
+    this.#logins.set(id, login)
+    for (const oldest of this.#logins.keys()) {
+      if (this.#logins.size <= LIMITS.connectionsMax) break
+      this.#logins.delete(oldest)
     }
-    const result = await token
-    if (!result.ok && this.#tokens.get(id) === token) this.#tokens.delete(id)
+    const result = await login.token
+    if (!result.ok && this.#logins.get(id) === login) this.#logins.delete(id)
     return result
   }
 
-  /** It was refused: the next request gets another one. */
-  async forget(basic: Basic, token: string): Promise<void> {
-    const id = this.#idOf(basic)
-    const known = this.#tokens.get(id)
-    const result = await known
-    if (result?.ok === true && result.value === token && this.#tokens.get(id) === known)
-      this.#tokens.delete(id)
+  /** The token was refused: the next request gets another one. */
+  async forget(basic: Basic, { host, token }: CallMeta): Promise<void> {
+    const id = this.#hashOf(basic.name, host)
+    const known = this.#logins.get(id)
+    const result = await known?.token
+    if (result?.ok === true && result.value === token && this.#logins.get(id) === known)
+      this.#logins.delete(id)
   }
 
   /** Not given up with the request that began it: others may wait for the same. */
@@ -68,9 +78,7 @@ export class Logins {
     })
   }
 
-  #idOf({ name, password }: Basic): string {
-    return createHmac('sha256', this.#secret)
-      .update(JSON.stringify([name, password]))
-      .digest('base64')
+  #hashOf(...texts: readonly string[]): string {
+    return createHmac('sha256', this.#secret).update(JSON.stringify(texts)).digest('base64')
   }
 }
