@@ -48,7 +48,7 @@ export { measureShard, type Measured } from './reads/measure.js'
 export { joinEvents, type MergedHistory, mergeHistories } from './reads/mergeHistories.js'
 export { mergePages, mergeRanges, mergeRangesInSteps, partOfRange } from './reads/mergeRanges.js'
 export { readNow, readStored } from './reads/readNow.js'
-export { readPage, readRange, type ReadReply } from './reads/read.js'
+export { readPage, readRange, readTogether, type ReadReply } from './reads/read.js'
 export { createReader, type Reader } from './reads/reader.js'
 export { readShardRows } from './reads/shardRows.js'
 export {

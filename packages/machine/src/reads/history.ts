@@ -21,7 +21,7 @@ import { currentKey, historyStart, type HistoryKey, parseHistoryKey, pastKey } f
 import type { Step } from '../rows/step.js'
 import { getRows, scanRows } from '../rows/view.js'
 import { skipToChange } from './nextChange.js'
-import { chargeOf } from './rangeRead.js'
+import { chargeOf } from './answer.js'
 import type { Reader } from './reader.js'
 
 export interface HistoryLimits {

@@ -11,7 +11,7 @@ import {
 import { sortInSteps } from '../rows/sortInSteps.js'
 import { runStep, type Step } from '../rows/step.js'
 import { orderOf } from './best.js'
-import { chargeOf, isFiltered } from './rangeRead.js'
+import { chargeOf, isFiltered } from './answer.js'
 
 /**
  * A range over several shards, read at one revision: each shard is asked by `partOfRange`, and `mergeRanges` makes of

@@ -1,5 +1,4 @@
 import {
-  EMPTY,
   LIMITS,
   type KeyValue,
   ok,
@@ -11,8 +10,9 @@ import {
 } from '@kvorum/model'
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
-import { type Best, createBest, inOrder, offer, orderOf } from './best.js'
+import { chargeOf, matches, shown, type ChargedRange } from './answer.js'
 import type { OwnWrites } from './ownWrites.js'
+import { createSorting, finishSorting, isTooLarge, sortPage } from './sorting.js'
 import { canWalkBack, takeLongSteps, takeShortStep } from './visible.js'
 import { countKeys, nextKeys, openWalk, type Walk } from './walk.js'
 
@@ -22,15 +22,6 @@ export interface RangeSource {
   readonly revision: Revision
   readonly compactRevision: Revision
   readonly own: OwnWrites | null
-}
-
-/** What a record adds to the size of an answer. Part of the replicated behaviour: replicas refuse alike. */
-export const chargeOf = (kv: KeyValue): number => kv.key.length + kv.value.length + 64
-
-/** A range's answer and its size. */
-export interface ChargedRange {
-  readonly reply: RangeReply
-  readonly charge: number
 }
 
 /** A position that cannot be read. */
@@ -62,17 +53,6 @@ export function* readRangeOp(source: RangeSource, op: RangeOp, budget: number): 
   }
   return yield* readSorted(source.view, walk, op, budget)
 }
-
-const matches = (op: RangeOp, kv: KeyValue): boolean =>
-  (op.minMod === 0 || kv.mod >= op.minMod) &&
-  (op.maxMod === 0 || kv.mod <= op.maxMod) &&
-  (op.minCreate === 0 || kv.create >= op.minCreate) &&
-  (op.maxCreate === 0 || kv.create <= op.maxCreate)
-
-export const isFiltered = (op: RangeOp): boolean =>
-  op.minMod !== 0 || op.maxMod !== 0 || op.minCreate !== 0 || op.maxCreate !== 0
-
-const shown = (op: RangeOp, kv: KeyValue): KeyValue => (op.keysOnly ? { ...kv, value: EMPTY } : kv)
 
 /** The walk gives the answer's order: it can end at the limit, and what is left is only counted. */
 function* readInOrder(view: View, walk: Walk, op: RangeOp, budget: number): Step<Result<ChargedRange>> {
@@ -138,36 +118,12 @@ export function* readPageOp(
   }
 }
 
-/**
- * Everything that matches is sorted, then cut. With an order of `none` and a target other than the key etcd
- * cuts first, in key order and one beyond the limit, and sorts what is left; so do we.
- */
 function* readSorted(view: View, walk: Walk, op: RangeOp, budget: number): Step<Result<ChargedRange>> {
-  const cutFirst = op.order === 'none' && op.limit > 0 && !isFiltered(op)
-  const keepValues = op.target === 'value' || !op.keysOnly
-  const best = createBest(orderOf(op), op.limit > 0 ? op.limit : Infinity)
-  let seen = 0
-  let charge = 0
-  let count = 0
-  for (;;) {
+  const sorting = createSorting(op, budget)
+  while (!isTooLarge(sorting)) {
     const page = yield* nextKeys(view, walk)
     if (page === null) break
-    count += page.length
-    for (const kv of page) {
-      if (!matches(op, kv)) continue
-      if (cutFirst && seen > op.limit) continue
-      seen++
-      charge += offerCharged(best, keepValues ? kv : shown(op, kv), op)
-      if (charge > budget) return refuse('responseTooLarge')
-    }
+    sortPage(sorting, page)
   }
-  const kvs = (yield* inOrder(best)).map(kv => shown(op, kv))
-  return ok({ reply: { kind: 'range', kvs, more: seen > kvs.length, count }, charge })
-}
-
-/** How the charge of the kept records changes. It follows the records in key order, not the pages. */
-function offerCharged(best: Best, kv: KeyValue, op: RangeOp): number {
-  const fallen = offer(best, kv)
-  if (fallen === kv) return 0
-  return chargeOf(shown(op, kv)) - (fallen === null ? 0 : chargeOf(shown(op, fallen)))
+  return yield* finishSorting(sorting)
 }

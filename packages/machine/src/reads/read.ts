@@ -1,7 +1,9 @@
 import { ok, type RangeOp, type RangeReply, type Result, type Revision } from '@kvorum/model'
 import type { Step } from '../rows/step.js'
-import { readPageOp, readRangeOp, type PageBounds, type RangeSource } from './rangeRead.js'
+import { checkRevision, readPageOp, readRangeOp, type PageBounds, type RangeSource } from './rangeRead.js'
 import type { Reader } from './reader.js'
+import { createSorting, finishSorting, sortPage } from './sorting.js'
+import { nextKeys, openWalk } from './walk.js'
 
 /** An answer with the shard's revision, which its header carries whatever revision was read. */
 export interface ReadReply<Reply> {
@@ -19,6 +21,31 @@ export const sourceOf = (reader: Reader): RangeSource => ({
 export function* readRange(reader: Reader, op: RangeOp): Step<Result<ReadReply<RangeReply>>> {
   const read = yield* readRangeOp(sourceOf(reader), op, reader.responseBytesMax)
   return read.ok ? ok({ revision: reader.revision, reply: read.value.reply }) : read
+}
+
+/**
+ * Several sorted reads of the same range at the same revision, in one walk. Each gets what `readRange` would give it. `ops` may
+ * grow until the first rows have been fetched.
+ */
+export function* readTogether(
+  reader: Reader,
+  ops: () => readonly RangeOp[],
+): Step<Result<ReadReply<RangeReply>>[]> {
+  const { view, revision, responseBytesMax } = reader
+  const first = ops()[0]!
+  const refused = checkRevision(first, sourceOf(reader))
+  if (refused !== null) return ops().map(() => refused)
+  const walk = openWalk(first.range, first.revision > 0 ? first.revision : revision, null)
+  let page = yield* nextKeys(view, walk)
+  const sortings = ops().map(op => createSorting(op, responseBytesMax))
+  for (; page !== null; page = yield* nextKeys(view, walk))
+    for (const sorting of sortings) sortPage(sorting, page)
+  const results: Result<ReadReply<RangeReply>>[] = []
+  for (const sorting of sortings) {
+    const read = yield* finishSorting(sorting)
+    results.push(read.ok ? ok({ revision, reply: read.value.reply }) : read)
+  }
+  return results
 }
 
 /** One page of a range in key order (see `pageBytes` of a read). Order and filters are not looked at. */

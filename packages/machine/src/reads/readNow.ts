@@ -14,7 +14,7 @@ import { decodeCurrent, versionIn } from '../rows/record.js'
 import { currentKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import type { Machine } from '../state/machine.js'
-import { chargeOf, isFiltered } from './rangeRead.js'
+import { chargeOf, isFiltered } from './answer.js'
 import type { ReadReply } from './read.js'
 
 /**

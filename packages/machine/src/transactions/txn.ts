@@ -15,7 +15,8 @@ import {
   unreachable,
 } from '@kvorum/model'
 import { addOwnDelete, addOwnPut, createOwnWrites, ownDeleted, type OwnWrites } from '../reads/ownWrites.js'
-import { chargeOf, checkRevision, readRangeOp, type RangeSource } from '../reads/rangeRead.js'
+import { chargeOf } from '../reads/answer.js'
+import { checkRevision, readRangeOp, type RangeSource } from '../reads/rangeRead.js'
 import { bypassCache, lookup, lookupNow, nextPage, openCursor } from '../reads/visible.js'
 import { currentKey } from '../rows/rowKeys.js'
 import { NO_NEED, type Step } from '../rows/step.js'

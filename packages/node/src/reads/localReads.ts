@@ -32,6 +32,7 @@ import type { Group, Turn } from '../state/state.js'
 import { takeKeysView } from '../store/readView.js'
 import { runInMemory } from '../store/tasks.js'
 import { countReads } from './operations.js'
+import { canShareWalk, shareWalk } from './sharedWalks.js'
 import { runStoreRead } from './storeReads.js'
 
 /**
@@ -82,24 +83,19 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
     return
   }
   enterStage(call, 'store', turn.now)
+  const done = (later: Turn, result: Result<ReadReply<OpReply>>): void => {
+    if (!result.ok) return finishCall(later, call, result)
+    const { revision, reply } = result.value
+    countReads(later.state.operations, reply)
+    answerPlainly(later, call, agedHeader(revision, term, ageMs), { kind: 'op', op: reply })
+  }
+  const failed = (later: Turn): void => {
+    if (!call.done) awaitLeader(later, group, call)
+  }
+  if (op.kind === 'range' && request.pageBytes === undefined && canShareWalk(op))
+    return shareWalk(turn, shard, at?.revision, { call, op, done, failed })
   const { view, step } = readFromStore(turn, shard, request)
-  runStoreRead(turn, call, {
-    group: group.id,
-    view,
-    step,
-    done: (later, result) => {
-      if (!result.ok) {
-        finishCall(later, call, result)
-        return
-      }
-      const { revision, reply } = result.value
-      countReads(later.state.operations, reply)
-      answerPlainly(later, call, agedHeader(revision, term, ageMs), { kind: 'op', op: reply })
-    },
-    failed: later => {
-      if (!call.done) awaitLeader(later, group, call)
-    },
-  })
+  runStoreRead(turn, call, { group: group.id, view, step, done, failed })
 }
 
 function listLeases(turn: Turn, call: Call, { leases, revision }: Machine, term: Term): void {

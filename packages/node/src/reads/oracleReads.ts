@@ -273,10 +273,7 @@ function readPage(
 
 /** All of it sees one revision, so the order in which its parts are read makes no difference. */
 function readTxn(turn: Turn, read: ReadAt, op: TxnOp, done: Done<TxnReply>): void {
-  const compares = op.compares.map(compare => (later: Turn, one: Done<boolean>): void => {
-    holds(later, read, compare, one)
-  })
-  collect(turn, compares, (later, held) => {
+  collect(turn, judgements(turn, read, op.compares), (later, held) => {
     if (!held.ok) {
       done(later, held)
       return
@@ -294,15 +291,39 @@ function readTxn(turn: Turn, read: ReadAt, op: TxnOp, done: Done<TxnReply>): voi
   })
 }
 
+type Judgement = (turn: Turn, done: Done<boolean>) => void
+
+/** Each shard is asked once for all compares that lie within it. */
+function judgements(turn: Turn, read: ReadAt, all: readonly Compare[]): Judgement[] {
+  const within = new Map<GroupId, Compare[]>()
+  const asks: Judgement[] = []
+  for (const compare of all) {
+    const [group, other] = groupsOf(turn, read, [compare.range]) as [GroupId, GroupId?]
+    if (other !== undefined) asks.push((later, done) => holds(later, read, compare, done))
+    else if (within.has(group)) within.get(group)!.push(compare)
+    else within.set(group, [compare])
+  }
+  for (const [group, compares] of within)
+    asks.push((later, done) =>
+      readPart(
+        later,
+        read,
+        group,
+        { kind: 'txn', compares, success: [], failure: [] },
+        undefined,
+        (now, reply) => done(now, reply.ok ? ok((reply.value as TxnReply).succeeded) : reply),
+      ),
+    )
+  return asks
+}
+
 /**
  * A compare holds if it does for every key of its range; where there is none, as for a key that does not exist. So a
  * shard without keys of the range has a say only if all are.
  */
 function holds(turn: Turn, read: ReadAt, compare: Compare, done: Done<boolean>): void {
   const parts = routeRanges(turn.state.shards, [compare.range])
-  const whole =
-    parts.length > 0 ? parts : [{ shard: { group: groupsOf(turn, read, [])[0]! }, ranges: [compare.range] }]
-  const reads = whole.map(({ shard, ranges }) => (later: Turn, one: Done<OpReply>): void => {
+  const reads = parts.map(({ shard, ranges }) => (later: Turn, one: Done<OpReply>): void => {
     const count = countOf(ranges[0]!)
     const asked: TxnOp = {
       kind: 'txn',

@@ -13,6 +13,7 @@ import { finishCall, type Call } from '../calls/calls.js'
 import { takeId, type Turn } from '../state/state.js'
 import type { FetchOrder } from '../state/types.js'
 import { dropTask, runTask, type Work } from '../store/tasks.js'
+import type { SharedWalk } from './sharedWalks.js'
 
 /**
  * Reads that need the state store. If thousands of them advanced side by side, each would hold its rows, their pages would crowd out
@@ -24,7 +25,9 @@ import { dropTask, runTask, type Work } from '../store/tasks.js'
 export interface StoreReads {
   readonly scanning: Set<Call>
   /** Each has its view already, so it sees the moment at which it began to wait. */
-  readonly waiting: Queue<{ readonly call: Call; readonly fetch: FetchOrder }>
+  readonly waiting: Queue<Fetching>
+  /** Begun in this turn, by what they read. */
+  readonly walks: Map<string, SharedWalk>
   /** Whole requests, not their parts. */
   readonly large: Set<Call>
   /** Fetched for large reads in this turn. */
@@ -33,25 +36,38 @@ export interface StoreReads {
   deferred: { readonly op: Uint8Array; readonly until: Millis } | null
 }
 
+interface Fetching {
+  readonly call: Call
+  readonly fetch: FetchOrder
+  readonly isOver: () => boolean
+}
+
 export const createStoreReads = (): StoreReads => ({
   scanning: new Set(),
   waiting: new Queue(),
+  walks: new Map(),
   large: new Set(),
   largeBytes: 0,
   deferred: null,
 })
 
-type Read<Value> = Pick<Work<Value>, 'group' | 'view' | 'step' | 'done' | 'failed'>
+interface Read<Value> extends Pick<Work<Value>, 'group' | 'view' | 'step' | 'done' | 'failed'> {
+  /** Whether other calls wait for it too. It then goes on whatever becomes of its own. */
+  readonly servesOthers?: () => boolean
+}
 
 export function runStoreRead<Value>(turn: Turn, call: Call, read: Read<Value>): void {
   const { scanning } = turn.state.storeReads
-  const { group, view, step } = read
+  const { group, view, step, servesOthers } = read
+  const isOver = (): boolean => call.done && servesOthers?.() !== true
   runTask(turn, {
     group,
     view,
     step,
-    order: (later, fetch) => orderFetch(later, call, fetch),
-    fetched: (later, rows) => weigh(later, wholeOf(call), rows),
+    order: (later, fetch) => orderFetch(later, { call, fetch, isOver }),
+    fetched: (later, rows) => {
+      if (servesOthers?.() !== true) weigh(later, wholeOf(call), rows)
+    },
     done: (later, value) => {
       scanning.delete(call)
       read.done(later, value)
@@ -60,13 +76,14 @@ export function runStoreRead<Value>(turn: Turn, call: Call, read: Read<Value>): 
       scanning.delete(call)
       read.failed(later)
     },
-    isOver: () => call.done,
+    isOver,
     holdsLayers: false,
   })
 }
 
 /** A fetch without a view is of a single row, and cannot wait: it has to see this moment. */
-function orderFetch({ state, out }: Turn, call: Call, fetch: FetchOrder): void {
+function orderFetch({ state, out }: Turn, fetching: Fetching): void {
+  const { call, fetch } = fetching
   const { scanning, waiting } = state.storeReads
   const { view } = fetch
   if (view !== null && waiting.length === 0 && scanning.size < state.options.limits.scanningReadsMax)
@@ -75,7 +92,7 @@ function orderFetch({ state, out }: Turn, call: Call, fetch: FetchOrder): void {
   else {
     // The first fetch through a view opens it.
     out.fetch.push({ id: takeId(state), need: { gets: [], scans: [] }, view })
-    waiting.push({ call, fetch })
+    waiting.push(fetching)
   }
 }
 
@@ -85,19 +102,17 @@ export function driveStoreReads(turn: Turn): void {
   const { scanning, waiting, large } = storeReads
   storeReads.largeBytes = 0
   if (large.size > 0) forgetEnded(large)
-  while (
-    waiting.length > 0 &&
-    (waiting.first!.call.done || scanning.size < options.limits.scanningReadsMax)
-  ) {
-    const { call, fetch } = waiting.shift()!
+  while (waiting.length > 0 && (waiting.first!.isOver() || scanning.size < options.limits.scanningReadsMax)) {
+    const { call, fetch, isOver } = waiting.shift()!
     if (isKnownLarge(turn, wholeOf(call))) finishCall(turn, wholeOf(call), DEFERRED)
-    if (call.done) dropTask(turn, fetch.id)
+    if (isOver()) dropTask(turn, fetch.id)
     else if (tasks.get(fetch.id) !== undefined) {
       scanning.add(call)
       turn.out.fetch.push(fetch)
     }
   }
   if (!isCrowded(turn)) storeReads.deferred = null
+  if (storeReads.walks.size > 0) storeReads.walks.clear()
 }
 
 function isKnownLarge(turn: Turn, call: Call): boolean {
