@@ -162,6 +162,11 @@ export class Keyspace {
     return new Watcher(this.#channel, keys, options, true)
   }
 
+  /** Aborted when the client is closed. @internal */
+  get closing(): AbortSignal {
+    return this.#channel.closing
+  }
+
   // --- leases
 
   /** Grants a lease of at least `ttl` seconds and keeps it alive in the background. */

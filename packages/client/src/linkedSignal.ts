@@ -51,3 +51,13 @@ function beginFollowing(source: AbortSignal): Following {
   followings.set(source, following)
   return following
 }
+
+/** Stops waiting for `work` when the signal is aborted; the work itself continues. */
+export function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
+  if (signal === undefined) return work
+  return new Promise((resolve, reject) => {
+    const follower: Follower = { abort: reject }
+    follow(signal, follower)
+    work.finally(() => unfollow(signal, follower)).then(resolve, reject)
+  })
+}

@@ -8,6 +8,8 @@ interface Call {
 
 /** With fewer jobs than this, sorting them all for each `take` is cheap. */
 const LONG_QUEUE = 128
+/** With more, fetching the values of all taken jobs costs more than another request for the free one. */
+const FEW_TAKEN = 8
 const REMEMBERED = 1_024
 /** Jobs that one transaction asks for. Servers allow 128 operations by default. */
 const CHECKED = 16
@@ -29,17 +31,29 @@ export class Backlog {
     this.#jobs = jobs
   }
 
-  /** `taken`: how many jobs are not free, at most. */
-  async first(isFree: (key: Uint8Array) => boolean, taken: number, call: Call): Promise<Entry | undefined> {
+  /** `taken`: how many jobs are not free, at most. 'gone': another worker has just finished the one that was found. */
+  async first(
+    isFree: (key: Uint8Array) => boolean,
+    taken: number,
+    call: Call,
+  ): Promise<Entry | 'none' | 'gone'> {
     const remembered = await this.#firstRemembered(isFree, call)
     if (remembered !== undefined) return remembered
     const jobs = { prefix: this.#jobs }
-    const { entries, count } = await this.#db.range(jobs, { ...call, ...OLDEST_FIRST, limit: taken + 1 })
+    const keysOnly = taken > FEW_TAKEN
+    const { entries, count } = await this.#db.range(jobs, {
+      ...call,
+      ...OLDEST_FIRST,
+      limit: taken + 1,
+      keysOnly,
+    })
     if (count - taken > LONG_QUEUE) {
       const many = { ...call, ...OLDEST_FIRST, limit: taken + REMEMBERED, keysOnly: true }
       this.#oldest = (await this.#db.range(jobs, many)).entries.map(({ key }) => key)
     } else this.#oldest = []
-    return entries.find(({ key }) => isFree(key))
+    const first = entries.find(({ key }) => isFree(key))
+    if (first === undefined) return 'none'
+    return keysOnly ? ((await this.#db.get(first.key, call)) ?? 'gone') : first
   }
 
   async #firstRemembered(isFree: (key: Uint8Array) => boolean, call: Call): Promise<Entry | undefined> {

@@ -5,7 +5,7 @@ import type { WatchEvent } from '../watch.js'
 
 /**
  * Waits until one of the keys changes from this revision on; or until the history is gone in which that would be told, and
- * then, too, they are to be looked at again. False: the client was closed first. Events for which `matters` is false are
+ * then, too, they are to be looked at again. False: the client was closed first. Revisions for which `matters` is false are
  * passed over.
  */
 export async function nextChange(
@@ -14,7 +14,7 @@ export async function nextChange(
   from: number,
   signal: AbortSignal | undefined,
   only?: 'put' | 'delete',
-  matters: (event: WatchEvent) => boolean = () => true,
+  matters: (events: readonly WatchEvent[]) => boolean = () => true,
 ): Promise<boolean> {
   const options = {
     from,
@@ -23,7 +23,7 @@ export async function nextChange(
   }
   const changes = db.watchAfterRead(keys, options).batches()
   try {
-    for await (const { events } of changes) if (events.some(matters)) return true
+    for await (const { events } of changes) if (matters(events)) return true
     return false
   } catch (error) {
     if (!(error instanceof KvorumError) || error.code !== 'ERR_KV_COMPACTED') throw error

@@ -113,7 +113,7 @@ export function inTurn(
       const ahead = new Set(before.entries.map(({ key }) => toKeyString(key)))
       const isAhead = ({ entry }: WatchEvent): boolean => ahead.has(toKeyString(entry.key))
       const keys = places === 1 ? before.entries[0]! : { prefix: folder }
-      await nextChange(db, keys, before.revision + 1, signal, 'delete', isAhead)
+      await nextChange(db, keys, before.revision + 1, signal, 'delete', events => events.some(isAhead))
     }
   })
 }

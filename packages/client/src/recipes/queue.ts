@@ -1,4 +1,4 @@
-import { concatBytes, fromUtf8, toKeyString, utf8 } from '@kvorum/model'
+import { concatBytes, equalBytes, fromUtf8, toKeyString, utf8 } from '@kvorum/model'
 import { backoffMs, RETRY_DEFAULT } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
 import type { Entry } from '../entry.js'
@@ -6,12 +6,15 @@ import { isClosedError, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
-import { follow, unfollow, type Follower } from '../linkedSignal.js'
+import { unlessAborted } from '../linkedSignal.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op, type Comparison, type Txn, type TxnResult } from '../txn.js'
+import type { WatchEvent } from '../watch.js'
 import { Backlog } from './backlog.js'
 import { nextChange } from './changes.js'
+import { Contention } from './contention.js'
+import { OneAtATime } from './oneAtATime.js'
 import { folderOf, untilKnown } from './place.js'
 import { SharedLease, type LeaseUse } from './sharedLease.js'
 
@@ -21,6 +24,7 @@ export interface QueueOptions {
 }
 
 const TTL_DEFAULT = 10
+const PAUSE_MAX_MS = 2_000
 
 /**
  * A first-in, first-out job queue. A job that has been taken stays in the queue, hidden from other workers, until it is
@@ -36,6 +40,8 @@ export class Queue {
   readonly #jobs: Uint8Array
   readonly #taken: Uint8Array
   readonly #backlog: Backlog
+  /** Concurrent calls of `take` would all go for the same job. */
+  readonly #takes = new OneAtATime()
   /** Of all that was taken here. */
   readonly #lease: SharedLease
 
@@ -79,16 +85,39 @@ export class Queue {
    */
   async take(options: { readonly signal?: AbortSignal } = {}): Promise<Job> {
     checkNames('wait', options)
-    for (;;) {
+    return this.#takes.run(() => this.#take(options), options.signal)
+  }
+
+  async #take(options: { readonly signal?: AbortSignal }): Promise<Job> {
+    const { signal } = options
+    const contention = new Contention(this.#db, PAUSE_MAX_MS)
+    for (let wasWoken = false; ;) {
       const taken = await this.#db.range({ prefix: this.#taken }, { ...options, keysOnly: true })
-      const names = new Set(taken.entries.map(({ key }) => toKeyString(key.subarray(this.#taken.length))))
-      const isFree = (key: Uint8Array): boolean => !names.has(toKeyString(key.subarray(this.#jobs.length)))
+      const names = new Set(taken.entries.map(({ key }) => idOf(key, this.#taken)))
+      const isFree = (key: Uint8Array): boolean => !names.has(idOf(key, this.#jobs))
       const first = await this.#backlog.first(isFree, names.size, options)
-      const job = first === undefined ? null : await this.#claim(first, options.signal)
+      const job = typeof first === 'string' ? null : await this.#claim(first, signal)
       if (job !== null) return job
-      // Something is added, given back, or taken by somebody who was quicker.
-      await nextChange(this.#db, { prefix: this.#folder }, taken.revision + 1, options.signal)
+      const hasLost: boolean = first !== 'none' || wasWoken
+      if (hasLost) await contention.pause(signal)
+      else await contention.whileIdle(this.#untilOffered(taken.revision + 1, signal))
+      wasWoken = !hasLost
     }
+  }
+
+  /** Until a job is added or given back. */
+  #untilOffered(from: number, signal: AbortSignal | undefined): Promise<boolean> {
+    const isOfJob = ({ entry }: WatchEvent): boolean =>
+      equalBytes(entry.key.subarray(0, this.#jobs.length), this.#jobs)
+    const offers = (events: readonly WatchEvent[]): boolean => {
+      const deletes = events.filter(({ kind }) => kind === 'delete')
+      const finished = new Set(deletes.filter(isOfJob).map(({ entry }) => idOf(entry.key, this.#jobs)))
+      return (
+        events.some(event => event.kind === 'put' && isOfJob(event)) ||
+        deletes.some(event => !isOfJob(event) && !finished.has(idOf(event.entry.key, this.#taken)))
+      )
+    }
+    return nextChange(this.#db, { prefix: this.#folder }, from, signal, undefined, offers)
   }
 
   /** Releases all unfinished jobs that were taken through this object, and aborts their signals. */
@@ -157,17 +186,9 @@ async function untilApplied(db: Keyspace, txn: Txn, signal: AbortSignal): Promis
   }
 }
 
-const isIndeterminate = (error: unknown): boolean => error instanceof KvorumError && error.indeterminate
+const idOf = (key: Uint8Array, folder: Uint8Array): string => toKeyString(key.subarray(folder.length))
 
-/** Stops waiting for `work` when the signal is aborted; the work itself continues. */
-function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
-  if (signal === undefined) return work
-  return new Promise((resolve, reject) => {
-    const follower: Follower = { abort: reject }
-    follow(signal, follower)
-    work.finally(() => unfollow(signal, follower)).then(resolve, reject)
-  })
-}
+const isIndeterminate = (error: unknown): boolean => error instanceof KvorumError && error.indeterminate
 
 /** The key that hides a job, and its random value. Unlike a revision, the value does not repeat after a restore. */
 interface Claim {

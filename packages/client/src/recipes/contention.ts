@@ -1,0 +1,43 @@
+import { sleep } from '../clock.js'
+import type { Keyspace } from '../keyspace.js'
+import { linkSignals } from '../linkedSignal.js'
+
+const PAUSE_MIN_MS = 2
+
+/**
+ * Pauses for a client that has lost a race for the same keys. Only one can win each time, so if all tried again at once, their
+ * failures would keep the cluster busy. A pause is random, and at most as long as the client has been trying. That fits any
+ * number of rivals and any distance to the servers.
+ */
+export class Contention {
+  readonly #db: Keyspace
+  readonly #pauseMaxMs: number
+  #since: number
+  #hasLost = false
+
+  constructor(db: Keyspace, pauseMaxMs: number) {
+    this.#db = db
+    this.#pauseMaxMs = pauseMaxMs
+    this.#since = db.clock.now()
+  }
+
+  /** The first pause is short: one loss says nothing about a crowd. */
+  async pause(given: AbortSignal | undefined): Promise<void> {
+    const { clock, closing } = this.#db
+    const triedMs = this.#hasLost ? clock.now() - this.#since : 0
+    const longestMs = Math.min(this.#pauseMaxMs, PAUSE_MIN_MS + triedMs)
+    this.#hasLost = true
+    const { signal, unlink } = linkSignals(closing, given)
+    await sleep(clock, longestMs * clock.random(), signal).finally(unlink)
+  }
+
+  /** Time with nothing to compete for shortens later pauses. */
+  async whileIdle(wait: Promise<unknown>): Promise<void> {
+    const { clock } = this.#db
+    const begun = clock.now()
+    const triedMs = Math.min(this.#pauseMaxMs, begun - this.#since)
+    await wait
+    const now = clock.now()
+    this.#since = now - Math.max(0, triedMs - (now - begun))
+  }
+}

@@ -1,0 +1,23 @@
+import { unlessAborted } from '../linkedSignal.js'
+
+/** Runs pieces of work in the order in which they come. */
+export class OneAtATime {
+  /** The first is running. */
+  readonly #line = new Set<() => void>()
+
+  /** The signal ends only the wait for its turn. */
+  async run<Value>(work: () => Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
+    signal?.throwIfAborted()
+    let start!: () => void
+    const turn = new Promise<void>(resolve => (start = resolve))
+    this.#line.add(start)
+    try {
+      if (this.#line.size > 1) await unlessAborted(turn, signal)
+      return await work()
+    } finally {
+      this.#line.delete(start)
+      const [first] = this.#line
+      first?.()
+    }
+  }
+}
