@@ -13,17 +13,21 @@ const LATE_INPUTS_MAX = 256
  */
 export class Pacer {
   readonly #clock: () => number
+  readonly #isHeld: () => boolean
   readonly #late = new Queue<() => void>()
   #inputs = 0
   /** When this round has had enough; null while the clock is not running. */
   #endsAt: number | null = null
 
-  constructor(clock: () => number) {
+  /** While `isHeld`, all inputs wait. */
+  constructor(clock: () => number, isHeld: () => boolean = () => false) {
+    this.#isHeld = isHeld
     this.#clock = clock
   }
 
   /** Whether an input may be handled now. If not, it has to go to `later`. */
   admits(): boolean {
+    if (this.#isHeld()) return false
     if (this.#endsAt !== null) return this.#late.length === 0 && this.#clock() < this.#endsAt
     if (++this.#inputs === UNTIMED_INPUTS) this.#startClock()
     return true
@@ -35,6 +39,7 @@ export class Pacer {
 
   later(handle: () => void): void {
     this.#late.push(handle)
+    if (this.#endsAt === null) this.#startClock()
   }
 
   #startClock(): void {
@@ -44,6 +49,7 @@ export class Pacer {
   }
 
   readonly #catchUp = (): void => {
+    if (this.#isHeld()) return this.#startClock()
     const until = this.#clock() + ROUND_MS
     for (let left = LATE_INPUTS_MAX; left > 0 && this.#late.length > 0 && this.#clock() < until; left--)
       this.#late.shift()!()

@@ -14,6 +14,8 @@ export interface ServerOptions {
   readonly greetingMs: number
   /** Milliseconds, of a clock that only goes forward. */
   readonly clock: () => number
+  /** While true, what the clients send waits. For short times only: the event loop does not rest meanwhile. */
+  readonly isHeld: () => boolean
 }
 
 const DEFAULTS: ServerOptions = {
@@ -22,6 +24,7 @@ const DEFAULTS: ServerOptions = {
   keepaliveTimeoutMs: 20_000,
   greetingMs: 10_000,
   clock: () => performance.now(),
+  isHeld: () => false,
 }
 
 /** How exact deadlines and the like are. */
@@ -42,7 +45,7 @@ export class GrpcServer {
     this.#service = service
     this.#options = { ...DEFAULTS, ...options }
     this.#limits = { ...CONNECTION_LIMITS, ...options.limits }
-    this.#pacer = new Pacer(this.#options.clock)
+    this.#pacer = new Pacer(this.#options.clock, this.#options.isHeld)
   }
 
   accept(socket: ClientSocket): void {

@@ -24,6 +24,26 @@ t.test('inputs that take little time are all handled at once', async t => {
   t.equal(burst(0.01).count(), 2_000)
 })
 
+t.test('while it is held, inputs wait; then they keep their order', async t => {
+  let isHeld = true
+  const [socket, heard] = [new PassThrough(), [] as string[]]
+  readPaced(
+    socket,
+    new Pacer(
+      () => 0,
+      () => isHeld,
+    ),
+    chunk => heard.push(chunk.toString()),
+  )
+  socket.write('a')
+  for (let round = 0; round < 5; round++) await nextRound()
+  t.same(heard, [])
+  isHeld = false
+  socket.write('b')
+  await until('both chunks', () => heard.length === 2)
+  t.same(heard, ['a', 'b'])
+})
+
 t.test('a long burst is spread over rounds, and each socket keeps its order', async t => {
   const { sockets, heard, count } = burst(1)
   t.equal(count(), 56)

@@ -28,6 +28,9 @@ export interface ListenerOptions {
   readonly onFailure: (remote: string, problem: string) => void
 }
 
+/** Connections that may wait to be accepted. The system lowers it to its own limit. Beyond it, a client stalls for seconds. */
+const BACKLOG = 65_535
+
 /** Hosts that mean an address of each family, the one that must be there first. */
 const BOTH_FAMILIES: Readonly<Record<string, readonly [string, string]>> = {
   localhost: ['127.0.0.1', '::1'],
@@ -135,7 +138,7 @@ export class Listener {
     server.on('connection', socket => this.#admit(socket))
     return new Promise((resolve, reject) => {
       server.once('error', reject)
-      server.listen(place, () => {
+      server.listen({ backlog: BACKLOG, ...place }, () => {
         server.off('error', reject)
         // Failing accepts (no file descriptors) must not end the process; clients see a refused connection.
         server.on('error', error => this.#options.onFailure('listener', error.message))

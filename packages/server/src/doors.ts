@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net'
 import type { ServerConfig } from './config/config.js'
 import { hostPortOf, type ClientPlace } from './config/urls.js'
 import type { ConnectionThread } from './connectionThread/connectionThread.js'
+import type { Arrivals } from './edge/arrivals.js'
 import type { FirstLeader } from './edge/firstLeader.js'
 import { ClientPort, PORT_DEFAULTS, type Port, type PortOptions, type PortTargets } from './edge/port.js'
 import { misdirect } from './http/misdirected.js'
@@ -20,6 +21,7 @@ interface DoorParts {
   readonly tls: TlsSetup
   /** Null: the main thread has the sockets. */
   readonly thread: ConnectionThread | null
+  readonly arrivals: Arrivals
   readonly logger: Logger
   readonly options: Partial<PortOptions> | undefined
 }
@@ -32,7 +34,7 @@ export async function openDoors(
   config: ServerConfig,
   targets: DoorTargets,
   ports: Port[],
-  { tls, thread, logger, options }: DoorParts,
+  { tls, thread, arrivals, logger, options }: DoorParts,
 ): Promise<readonly AddressInfo[]> {
   const addresses: AddressInfo[] = []
   const limits = portOptions(config, options)
@@ -40,7 +42,7 @@ export async function openDoors(
     const { place } = door
     const port =
       thread?.port(door.targets, limits) ??
-      new ClientPort(door.targets, limits, place.secure ? tls.port : null)
+      new ClientPort(door.targets, limits, place.secure ? tls.port : null, arrivals.accepted)
     const [first] = await listen(port, place, logger)
     if (first !== undefined) addresses.push(first)
     ports.push(port)

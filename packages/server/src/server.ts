@@ -108,7 +108,8 @@ export async function startServer(given: ServerConfig, parts: ServerParts): Prom
   let stopped: Promise<void> | null = null
   const stop = (): Promise<void> => (stopped ??= end())
   try {
-    const addresses = await openDoors(config, fronts, ports, { tls, thread, logger, options: parts.port })
+    const doorParts = { tls, thread, arrivals: edge.arrivals, logger, options: parts.port }
+    const addresses = await openDoors(config, fronts, ports, doorParts)
     helpers.push(...(await serveDns(edge, config, registry)))
     events.add('info', 'This member has started', { version: KVORUM_VERSION })
     return {

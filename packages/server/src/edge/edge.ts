@@ -29,6 +29,7 @@ import { Quotas } from '../quotas/quotas.js'
 import type { EncodedPage } from '../rpc/gatherRange.js'
 import { NO_TLS, type TlsStatus } from '../tls/setup.js'
 import type { Tracing } from '../tracing/tracing.js'
+import { Arrivals } from './arrivals.js'
 import { LargeReads } from './bursts/largeReads.js'
 import { SharedPages } from './bursts/sharedPages.js'
 import { Uploads } from './bursts/uploads.js'
@@ -118,6 +119,7 @@ export interface Edge {
   /** Where large reads and large requests wait their turn. */
   readonly reads: LargeReads
   readonly uploads: Uploads
+  readonly arrivals: Arrivals
 }
 
 export interface EdgeState {
@@ -200,6 +202,7 @@ export function createEdge(
   return {
     node: reads.node,
     unguarded: node,
+    arrivals: new Arrivals(),
     limits,
     logger,
     leader,

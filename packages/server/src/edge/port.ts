@@ -61,11 +61,18 @@ export class ClientPort implements Port {
   readonly #listener: Listener
   readonly #targets: PortTargets
   readonly #options: PortOptions
+  readonly #accepted: () => void
   readonly #perHost = new Map<string, number>()
   /** Those that have not said what they speak. */
   readonly #silent = new Set<Socket>()
 
-  constructor(targets: PortTargets, options: PortOptions = PORT_DEFAULTS, tls: PortTls | null = null) {
+  constructor(
+    targets: PortTargets,
+    options: PortOptions = PORT_DEFAULTS,
+    tls: PortTls | null = null,
+    accepted: () => void = () => {},
+  ) {
+    this.#accepted = accepted
     this.#targets = targets
     this.#options = options
     this.#listener = new Listener({
@@ -118,6 +125,7 @@ export class ClientPort implements Port {
       if (left === 0) this.#perHost.delete(host)
       else this.#perHost.set(host, left)
     })
+    this.#accepted()
     return true
   }
 

@@ -56,6 +56,7 @@ export function createOwnGrpc(edge: Edge, options: GrpcOptions, http: AcceptHttp
         messageBytesMax: limits.requestBytesMax + LIMITS.requestOverheadBytes,
         callsMax: limits.streamsPerConnectionMax,
       },
+      isHeld: edge.arrivals.goFirst,
       keepaliveIntervalMs: options.keepaliveIntervalMs,
       keepaliveTimeoutMs: options.keepaliveTimeoutMs,
     },

@@ -3,8 +3,12 @@ import { Pacer } from '@kvorum/grpc'
 import { LIMITS } from '@kvorum/model'
 
 /** Spreads a burst of requests over several rounds of the event loop. Has to be the first hook. */
-export function paceRequests(app: FastifyInstance, clock: () => number = () => performance.now()): void {
-  const pacer = new Pacer(clock)
+export function paceRequests(
+  app: FastifyInstance,
+  isHeld: () => boolean,
+  clock: () => number = () => performance.now(),
+): void {
+  const pacer = new Pacer(clock, isHeld)
   app.addHook('onRequest', ({ raw: { socket } }, _reply, done) => {
     // A client can pipeline any number of requests. Those that do not fit go on to the limits that reject them.
     if (pacer.admits() || pacer.waiting >= LIMITS.pendingRequestsMax) return done()

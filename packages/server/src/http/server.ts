@@ -46,7 +46,7 @@ export interface HttpOptions {
 
 /** Everything that is answered over HTTP. */
 export async function createHttp(edge: Edge, options: HttpOptions): Promise<HttpFront> {
-  const app = createApp()
+  const app = createApp(edge)
   addHostCheck(app, options.hostWhitelist)
   addCors(app, options.corsOrigins)
   boundCalls(app, edge.limits.streamsPerConnectionMax)
@@ -72,13 +72,13 @@ export async function createHttp(edge: Edge, options: HttpOptions): Promise<Http
 
 /** Metrics and health alone. */
 export async function createMetricsHttp(edge: Edge): Promise<HttpFront> {
-  const app = createApp()
+  const app = createApp(edge)
   addHealth(app, edge)
   await finish(app, edge)
   return front(app, edge, null)
 }
 
-function createApp(): FastifyInstance {
+function createApp({ arrivals }: Edge): FastifyInstance {
   const app = fastify({
     logger: false,
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
@@ -89,7 +89,7 @@ function createApp(): FastifyInstance {
     http: { headersTimeout: HEADERS_MS, connectionsCheckingInterval: 1000 },
     frameworkErrors: (_error, request, reply) => void refuseUrl(request, reply),
   })
-  paceRequests(app)
+  paceRequests(app, arrivals.goFirst)
   takeAnyBody(app)
   return app
 }
