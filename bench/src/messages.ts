@@ -9,6 +9,9 @@ export const METHOD = {
   deleteRange: '/etcdserverpb.KV/DeleteRange',
   txn: '/etcdserverpb.KV/Txn',
   leaseGrant: '/etcdserverpb.Lease/LeaseGrant',
+  authenticate: '/etcdserverpb.Auth/Authenticate',
+  lock: '/v3lockpb.Lock/Lock',
+  unlock: '/v3lockpb.Lock/Unlock',
   status: '/etcdserverpb.Maintenance/Status',
 } as const
 
@@ -76,6 +79,15 @@ export const deleteRangeRequest = (key: Uint8Array, end: Uint8Array): Buffer =>
 /** A transaction without compares: all puts at once. */
 export const putManyRequest = (puts: readonly Uint8Array[]): Buffer =>
   Buffer.concat(puts.map(put => bytesField(2, bytesField(2, put))))
+
+export const loginRequest = (name: string, password: string): Buffer =>
+  Buffer.concat([bytesField(1, Buffer.from(name)), bytesField(2, Buffer.from(password))])
+
+export const lockRequest = (name: Uint8Array, lease: bigint): Buffer =>
+  Buffer.concat([bytesField(1, name), varintField(2, lease)])
+
+/** `locked`: the response to Lock. */
+export const unlockRequest = (locked: Buffer): Buffer => bytesField(1, fields(locked).get(2) as Buffer)
 
 export interface MemberStatus {
   readonly memberId: bigint
