@@ -1,4 +1,6 @@
 import { toKeyString } from '@kvorum/model'
+import { backoffMs } from '../backoff.js'
+import { sleep } from '../clock.js'
 import { Entry } from '../entry.js'
 import { invalid, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
@@ -7,7 +9,6 @@ import { checkNames } from '../optionNames.js'
 import type { RangeResult } from '../operations.js'
 import type { CallOptions } from '../options.js'
 import { compare, op, type Comparison, type Operation } from '../txn.js'
-import { Contention } from './contention.js'
 
 /**
  * The argument of a `transact` callback. Reads see the store at a single revision, plus the transaction's own writes.
@@ -108,7 +109,7 @@ const unwritten = (key: Uint8Array, value: Uint8Array): Entry =>
 const isCompaction = (error: unknown): boolean =>
   error instanceof KvorumError && error.code === 'ERR_KV_COMPACTED'
 
-const PAUSE_MAX_MS = 5_000
+const PAUSES = { attemptsMax: Infinity, initialMs: 2, maxMs: 250 }
 
 /**
  * Software transactional memory: runs `work` until nothing that it has read was changed by others before its own changes
@@ -120,8 +121,7 @@ export async function transact<Result>(
   options: CallOptions,
 ): Promise<Result> {
   checkNames('call', options)
-  const contention = new Contention(db, PAUSE_MAX_MS)
-  for (;;) {
+  for (let failures = 1; ; failures++) {
     const tx = new Transaction(db, options)
     const result = await attempt(tx, work)
     if (result !== null) {
@@ -132,7 +132,7 @@ export async function transact<Result>(
       const { succeeded } = await db.txn({ compares, success: operations }, options)
       if (succeeded) return result.value
     }
-    await contention.pause(options.signal)
+    await sleep(db.clock, backoffMs(PAUSES, failures, db.clock.random()), options.signal)
   }
 }
 

@@ -81,6 +81,16 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     breaks: 'I6',
   },
   {
+    id: 'M100',
+    title: 'a read shares the walk of another that reads an older state',
+    file: 'node/dist/reads/sharedWalks.js',
+    text: 'shard.applied, shard.revision, at, revision',
+    replacement: 'revision',
+    profile: 'lines',
+    seeds: [1],
+    breaks: 'I39',
+  },
+  {
     id: 'M39',
     title: 'a scan ends at a boundary that has moved',
     file: 'node/dist/reads/localReads.js',

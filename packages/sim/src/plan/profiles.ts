@@ -4,6 +4,7 @@ import { CALM_LINK } from '../network/faults.js'
 import { withFewReplicas } from './fewReplicas.js'
 import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
+import { withLines } from './lines.js'
 import { withSharedStreams } from './sharedStreams.js'
 import { withTightMemory } from './tightMemory.js'
 import { withHotShards } from './hotShards.js'
@@ -328,6 +329,8 @@ export function applyProfile(
       return sharded(withHotShards, ['shards', 'moves', 'moves', 'shardClocks'])
     case 'laggards':
       return sharded(withLaggards, ['shards'])
+    case 'lines':
+      return sharded(withLines, ['swarm', 'busy', 'moves', 'merges', 'shardDisks'])
     case 'fences':
       return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
     case 'sharedStreams':
@@ -545,4 +548,5 @@ export const PROFILES = [
   'cachedScans',
   'sharedStreams',
   'tightMemory',
+  'lines',
 ] as const

@@ -165,6 +165,8 @@ export interface WorkloadOptions {
   readonly compactsNewest?: boolean
   /** Most requests are writes that compare a key in another shard. */
   readonly fences?: boolean
+  /** Most requests are those of clients that wait for a lock. */
+  readonly lines?: boolean
   /** How many clients keep several watches on one stream. */
   readonly sharedStreams?: number
   /** At every member one client for each kind of request measures how long it goes without an answer. */

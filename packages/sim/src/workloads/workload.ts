@@ -21,6 +21,7 @@ import type { WorkloadKind } from '../plan/swarm.js'
 import { BankWorkload } from './bankWorkload.js'
 import { Client, SEND_AGAIN_AFTER_MAX, SENDINGS_MAX, type Outcome } from './client.js'
 import { fencedWrite } from './fencedWrites.js'
+import { lineRequest } from './lineRequests.js'
 import { keepAlive } from './keepAlive.js'
 import { del, get, modIs, put, range } from './requests.js'
 import { SessionWorkload } from './sessionWorkload.js'
@@ -89,6 +90,12 @@ export class Workload {
         this.#leases.at(-1)?.id ?? NO_LEASE,
       )
       this.#ask(client, areas[0]!, request, outcome => this.#done(client, outcome))
+      return
+    }
+    if (plan.swarm.workload.lines === true && random.chance(0.9)) {
+      const group = areas[0]!
+      const request = lineRequest(random, group, this.#cluster.truthOf(group).revision, this.#value(random))
+      this.#ask(client, group, request, outcome => this.#done(client, outcome))
       return
     }
     if (oracle && random.chance(0.35)) {
