@@ -58,14 +58,6 @@ const patiently = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(
 const lockRecipe: Load = ({ client }) =>
   Promise.resolve(async at => (await client(at).lock('lock', patiently())).release())
 
-const counter: Load = ({ client }) =>
-  Promise.resolve(at =>
-    client(at).transact(
-      async tx => tx.put('counter', String(Number((await tx.get('counter'))?.text() ?? 0) + 1)),
-      patiently(),
-    ),
-  )
-
 async function addJobs({ client, size }: Crowd): Promise<void> {
   const queue = client(0).queue('queue')
   for (let job = 0; job < size * JOBS_EACH; job++) await queue.add(`job ${job}`)
@@ -90,7 +82,6 @@ export const LOADS: readonly (readonly [name: string, size: number, load: Load])
   ['logins', 1_000, logins],
   ['lock service', 2_000, lockService],
   ['lock recipe', 2_000, lockRecipe],
-  ['transact', 1_000, counter],
   ['full queue', 100, fullQueue],
   ['filling queue', 100, fillingQueue],
 ]

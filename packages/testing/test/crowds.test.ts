@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Job, Queue } from '@kvorum/client'
+import { op, type Entry, type Job, type Queue } from '@kvorum/client'
 import { simulate } from '@kvorum/testing'
 
 /** Many users of one recipe at the same time. */
@@ -99,18 +99,29 @@ t.test('workers that have been idle for long do not pause for long', async t => 
   })
 })
 
-t.test('slow transactions on one key spread out', async t => {
+t.test('in an outage, takes do not fail one after the other', async t => {
+  await simulate(ONE_NODE, async ({ db, clock, faults }) => {
+    const queue = db.queue('q')
+    faults.crash('node-1')
+    const begun = clock.now()
+    await Promise.all(each(20, () => t.rejects(queue.take())))
+    t.ok(clock.now() - begun < 30_000)
+  })
+})
+
+t.test('a view equals a fresh read after every revision, and leaves earlier lists alone', async t => {
   await simulate(ONE_NODE, async ({ db, clock }) => {
-    let attempts = 0
-    const increment = (): Promise<void> =>
-      db.transact(async tx => {
-        attempts++
-        const count = Number((await tx.get('n'))?.text() ?? 0)
-        await clock.sleep(100)
-        tx.put('n', String(count + 1))
-      })
-    await Promise.all(each(100, increment))
-    t.equal((await db.get('n'))!.text(), '100')
-    t.ok(attempts < 100 * 15, `${attempts} attempts`)
+    const view = db.view({ prefix: 'v' })
+    let list = (await view.next()).value!
+    for (let round = 0; round < 60; round++) {
+      const keys = new Set(each(1 + (round % 7), () => `v${Math.floor(clock.random() * 20)}`))
+      const success = [...keys].map(key => (clock.random() < 0.6 ? op.put(key, `${round}`) : op.delete(key)))
+      await db.txn({ success: [...success, op.put('v5x', '')] })
+      // JavaScript callers may reorder what they get.
+      const [earlier, copy] = [(list as Entry[]).reverse(), [...list]]
+      list = (await view.next()).value!
+      t.same([list, earlier], [(await db.range({ prefix: 'v' })).entries, copy])
+    }
+    await view.return()
   })
 })

@@ -3,21 +3,20 @@ import type { Keyspace } from '../keyspace.js'
 import { linkSignals } from '../linkedSignal.js'
 
 const PAUSE_MIN_MS = 2
+const PAUSE_MAX_MS = 2_000
 
 /**
- * Pauses for a client that has lost a race for the same keys. Only one can win each time, so if all tried again at once, their
- * failures would keep the cluster busy. A pause is random, and at most as long as the client has been trying. That fits any
- * number of rivals and any distance to the servers.
+ * Pauses for a worker that has lost the race for a job. Only one can win each time, so if all tried again at once, their
+ * failures would keep the cluster busy. A pause is random, and at most as long as the worker has been trying. That fits any
+ * number of rivals and any distance to the servers. It favours newcomers, so it does not suit work in which all must succeed.
  */
 export class Contention {
   readonly #db: Keyspace
-  readonly #pauseMaxMs: number
   #since: number
   #hasLost = false
 
-  constructor(db: Keyspace, pauseMaxMs: number) {
+  constructor(db: Keyspace) {
     this.#db = db
-    this.#pauseMaxMs = pauseMaxMs
     this.#since = db.clock.now()
   }
 
@@ -25,7 +24,7 @@ export class Contention {
   async pause(given: AbortSignal | undefined): Promise<void> {
     const { clock, closing } = this.#db
     const triedMs = this.#hasLost ? clock.now() - this.#since : 0
-    const longestMs = Math.min(this.#pauseMaxMs, PAUSE_MIN_MS + triedMs)
+    const longestMs = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS + triedMs)
     this.#hasLost = true
     const { signal, unlink } = linkSignals(closing, given)
     await sleep(clock, longestMs * clock.random(), signal).finally(unlink)
@@ -35,7 +34,7 @@ export class Contention {
   async whileIdle(wait: Promise<unknown>): Promise<void> {
     const { clock } = this.#db
     const begun = clock.now()
-    const triedMs = Math.min(this.#pauseMaxMs, begun - this.#since)
+    const triedMs = Math.min(PAUSE_MAX_MS, begun - this.#since)
     await wait
     const now = clock.now()
     this.#since = now - Math.max(0, triedMs - (now - begun))

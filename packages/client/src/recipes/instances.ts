@@ -32,14 +32,19 @@ export async function* instancesOf(
 ): AsyncGenerator<readonly Instance[], void, undefined> {
   const plain = folderOf('the name of a service', service)
   const folders = [plain, concatBytes(utf8(SERVICES), plain)]
-  for await (const entries of viewOfAll(db, folders, options)) yield entries.flatMap(instanceIn)
+  // A view keeps the entries that have not changed, so each is decoded once.
+  const decoded = new WeakMap<Entry, Instance | null>()
+  for await (const entries of viewOfAll(db, folders, options)) {
+    for (const entry of entries) if (!decoded.has(entry)) decoded.set(entry, instanceIn(entry))
+    yield entries.map(entry => decoded.get(entry) ?? null).filter(instance => instance !== null)
+  }
 }
 
-function instanceIn({ value }: Entry): Instance[] {
+function instanceIn({ value }: Entry): Instance | null {
   const found = decodeInstance(value)
-  if (found === null || !isHealthy(found)) return []
+  if (found === null || !isHealthy(found)) return null
   const { check: _check, health: _health, ...instance } = found
-  return [instance]
+  return instance
 }
 
 type View<End = void> = AsyncGenerator<readonly Entry[], End, undefined>

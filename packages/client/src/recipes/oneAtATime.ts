@@ -1,6 +1,6 @@
 import { unlessAborted } from '../linkedSignal.js'
 
-/** Runs pieces of work in the order in which they come. */
+/** Runs pieces of work in the order in which they come. If one fails, all that wait start at once. */
 export class OneAtATime {
   /** The first is running. */
   readonly #line = new Set<() => void>()
@@ -14,6 +14,10 @@ export class OneAtATime {
     try {
       if (this.#line.size > 1) await unlessAborted(turn, signal)
       return await work()
+    } catch (error) {
+      // The others would probably fail too, and each would wait for all timeouts before its own.
+      if (signal?.aborted !== true) for (const other of this.#line) other()
+      throw error
     } finally {
       this.#line.delete(start)
       const [first] = this.#line

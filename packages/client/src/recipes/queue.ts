@@ -24,7 +24,6 @@ export interface QueueOptions {
 }
 
 const TTL_DEFAULT = 10
-const PAUSE_MAX_MS = 2_000
 
 /**
  * A first-in, first-out job queue. A job that has been taken stays in the queue, hidden from other workers, until it is
@@ -90,7 +89,7 @@ export class Queue {
 
   async #take(options: { readonly signal?: AbortSignal }): Promise<Job> {
     const { signal } = options
-    const contention = new Contention(this.#db, PAUSE_MAX_MS)
+    const contention = new Contention(this.#db)
     for (let wasWoken = false; ;) {
       const taken = await this.#db.range({ prefix: this.#taken }, { ...options, keysOnly: true })
       const names = new Set(taken.entries.map(({ key }) => idOf(key, this.#taken)))

@@ -1,9 +1,10 @@
-import { toKeyString } from '@kvorum/model'
+import { compareBytes } from '@kvorum/model'
 import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
 import { ownKeys, type Keys } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { checkNames } from '../optionNames.js'
+import type { WatchEvent } from '../watch.js'
 
 export interface ViewOptions {
   /** Ends the iteration; the iterator then rejects with the signal's reason. */
@@ -23,17 +24,14 @@ export async function* viewOf(
   const keys = ownKeys(given)
   for (;;) {
     const { revision } = await db.range(keys, { ...options, countOnly: true })
-    const known = new Map<string, Entry>()
+    let known: Entry[] = []
     try {
-      for await (const entry of db.entries(keys, { ...options, revision }))
-        known.set(toKeyString(entry.key), entry)
-      yield sorted(known)
+      for await (const entry of db.entries(keys, { ...options, revision })) known.push(entry)
+      yield [...known]
       const changes = db.watchAfterRead(keys, { ...options, from: revision + 1 })
       for await (const { events } of changes.batches()) {
-        for (const { kind, entry } of events)
-          if (kind === 'put') known.set(toKeyString(entry.key), entry)
-          else known.delete(toKeyString(entry.key))
-        yield sorted(known)
+        known = changed(known, events)
+        yield [...known]
       }
       return
     } catch (error) {
@@ -42,5 +40,24 @@ export async function* viewOf(
   }
 }
 
-const sorted = (known: ReadonlyMap<string, Entry>): readonly Entry[] =>
-  [...known].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, entry]) => entry)
+/** Sorts only the events: a view may have many keys and change often. */
+function changed(known: readonly Entry[], events: readonly WatchEvent[]): Entry[] {
+  const result: Entry[] = []
+  let next = 0
+  for (const { kind, entry } of events.toSorted((a, b) => compareBytes(a.entry.key, b.entry.key))) {
+    for (const end = firstAfter(known, entry.key); next < end; next++) result.push(known[next]!)
+    if (result.length > 0 && compareBytes(result.at(-1)!.key, entry.key) === 0) result.pop()
+    if (kind === 'put') result.push(entry)
+  }
+  return result.concat(known.slice(next))
+}
+
+function firstAfter(entries: readonly Entry[], key: Uint8Array): number {
+  let [low, high] = [0, entries.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareBytes(entries[middle]!.key, key) <= 0) low = middle + 1
+    else high = middle
+  }
+  return low
+}
