@@ -149,6 +149,8 @@ export const LIMITS = {
   waitingCallsMax: 10_000,
   /** Reads that share one walk over a range. Each looks at every page, all in one turn. */
   sharedWalkReadsMax: 256,
+  /** What they may return together. */
+  sharedWalkPairsMax: 2_048,
   /** Requests, messages and completions of one turn, and bytes of committed entries that it applies; the next takes
    * the rest. Small writes and their answers count as a quarter. A turn is to end well before 20 ms. */
   turnInputsMax: 128,

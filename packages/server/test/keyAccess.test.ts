@@ -71,6 +71,25 @@ t.test('a password that is in use cannot be guessed without waiting', t =>
   }),
 )
 
+t.test('a wrong password that is repeated counts once, and works as soon as it is right', t =>
+  withServer(t, async (_caller, server) => {
+    await withUsers(server)
+    const statusOf = async (name: string, password: string): Promise<number> =>
+      (await ask(server, 'GET', '/r/?prefix', undefined, basic(name, password))).status
+    for (let poll = 0; poll < 8; poll++) t.equal(await statusOf('reader', 'outdated'), 401)
+    t.equal(await statusOf('reader', PASSWORD), 200)
+    t.equal(await statusOf('new', PASSWORD), 401)
+    const { meta } = server.node
+    const { password } = meta.auth.users.get('reader')!
+    meta.auth = after(
+      meta.auth,
+      { kind: 'userAdd', name: 'new', password },
+      { kind: 'userGrantRole', name: 'new', role: 'r' },
+    )
+    t.equal(await statusOf('new', PASSWORD), 200)
+  }),
+)
+
 t.test('whoever may write and not read, writes', t =>
   withServer(t, async (_caller, server) => {
     await withUsers(server)

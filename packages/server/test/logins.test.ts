@@ -153,7 +153,9 @@ t.test('the queue is limited in size and in time, and survives a login that thro
   const large = logIn(LIMITS.waitingLoginsBytesMax)
   t.match(await logIn(0), REFUSED)
   now += LIMITS.loginWaitMs + 1
+  const other = queue.run('b', 0, async () => ok('token'))
   release()
+  t.same(await other, ok('token'), 'another address gets in')
   t.match(await large, REFUSED)
   await many(5, () => t.rejects(queue.run('a', 0, () => Promise.reject(new Error('no thread')))))
   t.same(await logIn(0), ok('token'))

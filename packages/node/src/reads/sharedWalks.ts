@@ -19,7 +19,7 @@ export interface SharingRead {
   readonly failed: (turn: Turn) => void
 }
 
-/** A shared walk is never deferred, so its reads must keep little: one pair, or a few keys. */
+/** A shared walk goes on however large it is, so its reads must keep little: one pair, or a few keys. */
 export const canShareWalk = ({ target, limit, keysOnly, countOnly, range }: RangeOp): boolean =>
   (target === 'create' || target === 'mod') &&
   limit > 0 &&
@@ -32,12 +32,13 @@ export function shareWalk(turn: Turn, shard: Machine, at: Revision | undefined, 
   const { walks } = turn.state.storeReads
   const name = nameOf(shard, at, read.op)
   const open = walks.get(name)
-  if (open !== undefined && open.length < LIMITS.sharedWalkReadsMax) {
+  if (open !== undefined && hasRoom(open)) {
     open.push(read)
     return
   }
   const reads = [read]
   walks.set(name, reads)
+  const close = (): boolean => walks.get(name) === reads && walks.delete(name)
   const { reader, view } = takeKeysView(turn, shard, at)
   runStoreRead(turn, read.call, {
     group: shard.group,
@@ -45,15 +46,19 @@ export function shareWalk(turn: Turn, shard: Machine, at: Revision | undefined, 
     step: readTogether(reader, () => reads.map(({ op }) => op)),
     servesOthers: () => reads.some(other => other !== read && !other.call.done),
     done: (later, results) => {
-      walks.delete(name)
+      close()
       for (const [index, { call, done }] of reads.entries()) if (!call.done) done(later, results[index]!)
     },
     failed: later => {
-      walks.delete(name)
+      close()
       for (const { failed } of reads) failed(later)
     },
   })
 }
+
+const hasRoom = (walk: SharedWalk): boolean =>
+  walk.length < LIMITS.sharedWalkReadsMax &&
+  walk.reduce((sum, { op }) => sum + op.limit, 0) < LIMITS.sharedWalkPairsMax
 
 function nameOf(
   shard: Machine,

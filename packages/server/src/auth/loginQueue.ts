@@ -27,7 +27,9 @@ export class LoginQueue {
 
   /** Refuses without running `login` if the queue is full, or its turn comes too late. `bytes`: of its name and password. */
   async run<Value>(host: string, bytes: number, login: () => Promise<Result<Value>>): Promise<Result<Value>> {
-    if (this.#waitingBytes >= LIMITS.waitingLoginsBytesMax) return refuse('tooManyRequests')
+    // An address that has filled the queue does not keep the others out.
+    const bytesMax = LIMITS.waitingLoginsBytesMax * (this.#lines.has(host) ? 1 : 2)
+    if (this.#waitingBytes >= bytesMax) return refuse('tooManyRequests')
     const deadline = this.#now() + LIMITS.loginWaitMs
     if (this.#running < LIMITS.passwordHashesMax) this.#running++
     else await this.#wait(host, LOGIN_BYTES + bytes)

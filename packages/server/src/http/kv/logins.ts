@@ -25,13 +25,15 @@ const AUTHENTICATE = REGISTRY.find(rpc => rpc.name === 'etcdserverpb.Auth/Authen
 interface Login {
   readonly passwordHash: string
   readonly token: Promise<Result<string>>
+  /** Of the users and roles when it began. */
+  readonly fence: number | undefined
 }
 
 /**
  * Tokens for those who send their password with every request, so that they log in only once. Passwords themselves are not kept.
  *
  * Only the last login of a name from an address is remembered, right or wrong. If the right one stayed, guesses could be tried
- * against it without waiting.
+ * against it without waiting. If a wrong one went, a client with an outdated password would lock out others at its address.
  */
 export class Logins {
   readonly #edge: Edge
@@ -48,7 +50,9 @@ export class Logins {
     const passwordHash = this.#hashOf(basic.name, basic.password)
     const last = this.#logins.get(id)
     const login =
-      last?.passwordHash === passwordHash ? last : { passwordHash, token: this.#signIn(basic, meta) }
+      last?.passwordHash === passwordHash
+        ? last
+        : { passwordHash, fence: this.#fence, token: this.#signIn(basic, meta) }
     this.#logins.delete(id)
     this.#logins.set(id, login)
     for (const oldest of this.#logins.keys()) {
@@ -56,8 +60,20 @@ export class Logins {
       this.#logins.delete(oldest)
     }
     const result = await login.token
-    if (!result.ok && this.#logins.get(id) === login) this.#logins.delete(id)
-    return result
+    if (result.ok) return result
+    const isWrong = result.error.code === 'authFailed'
+    if (isWrong && (login !== last || (await this.#isCurrent(login)))) return result
+    if (this.#logins.get(id) === login) this.#logins.delete(id)
+    return isWrong ? this.tokenOf(basic, meta) : result
+  }
+
+  get #fence(): number | undefined {
+    return this.#edge.node.auth()?.fence
+  }
+
+  async #isCurrent({ fence }: Login): Promise<boolean> {
+    const fresh = await this.#edge.auth.refresh(this.#edge.node)
+    return fresh.ok && fence === this.#fence
   }
 
   /** The token was refused: the next request gets another one. */
