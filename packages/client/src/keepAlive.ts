@@ -1,184 +1,51 @@
-import type { pb } from '@kvorum/protocol'
-import { backoffMs } from './backoff.js'
-import { sleep } from './clock.js'
 import { closedError, KvorumError } from './error.js'
-import { METHODS } from './method.js'
-import { RenewalStream } from './renewalStream.js'
+import { Renewer, type Renewal } from './renewer.js'
 import type { Transport } from './transport.js'
-
-/** A lease to be renewed. Times are milliseconds of the client's clock. */
-export interface Renewal {
-  readonly id: bigint
-  readonly ttlMs: number
-  /** When the request was sent that was last answered: from then on the server counts at least the ttl. */
-  readonly heardAt: number
-  readonly lost: (error: KvorumError) => void
-  /** Called if the client is closed while it is still renewing the lease. */
-  readonly closed: () => void
-}
-
-interface Entry {
-  readonly renewal: Renewal
-  heardAt: number
-  /** When to ask next. */
-  askAt: number
-  cancelTimer: () => void
-}
 
 /** Leases of one client; each costs a timer and a message in a third of its time. */
 const LEASES_MAX = 10_000
+/** When every stream has this many, another is opened. */
+const STREAM_LEASES = 64
+/** Proxies often allow only 100 streams on a connection. */
+const STREAMS_MAX = 32
 
 /**
- * Renews all leases of a client over one stream, each after a third of its time to live. When the stream
- * breaks or leaves a renewal unanswered until the next is due, another is opened and everything is asked again.
- * A lease that was not confirmed for its whole time, counted from when the confirmed request was sent, is lost: the
- * server may have let it go.
+ * Renews all leases of a client. The gRPC library sends only one message per stream in a round of the event loop, so over a single
+ * stream a busy program could not renew many leases in time.
  */
 export class KeepAlive {
   readonly #transport: Transport
-  readonly #entries = new Map<bigint, Entry>()
-  #stream: RenewalStream | null = null
-  /** The one before it, whose responses may still come. */
-  #earlier: RenewalStream | null = null
-  #running: Promise<void> | null = null
-  #stopped = false
+  readonly #renewers: Renewer[] = []
+  #isClosed = false
 
   constructor(transport: Transport) {
     this.#transport = transport
   }
 
-  get size(): number {
-    return this.#entries.size
-  }
-
   add(renewal: Renewal): void {
-    const earlier = this.#entries.get(renewal.id)
     // The servers grant an id again only after its lease has ended.
-    if (earlier !== undefined) this.#lose(earlier, `lease ${renewal.id} has expired or was revoked`)
-    if (this.#stopped) throw closedError()
-    if (this.#entries.size >= LEASES_MAX) {
+    for (const renewer of this.#renewers) renewer.ended(renewal.id)
+    if (this.#isClosed) throw closedError()
+    if (this.#renewers.reduce((sum, { size }) => sum + size, 0) >= LEASES_MAX)
       throw new KvorumError('ERR_KV_TOO_MANY_LEASES', `a client can keep at most ${LEASES_MAX} leases alive`)
-    }
-    const { heardAt, ttlMs } = renewal
-    const entry: Entry = {
-      renewal,
-      heardAt,
-      askAt: heardAt + ttlMs / 3,
-      cancelTimer: () => undefined,
-    }
-    this.#entries.set(renewal.id, entry)
-    this.#schedule(entry)
-    this.#running ??= this.#run()
+    this.#withRoom().add(renewal)
   }
 
   /** Leaves a later lease with the same id alone. */
   remove(renewal: Renewal): void {
-    const entry = this.#entries.get(renewal.id)
-    if (entry?.renewal !== renewal) return
-    entry.cancelTimer()
-    this.#entries.delete(renewal.id)
-    if (this.#entries.size === 0) this.#cancelStreams()
+    for (const renewer of this.#renewers) renewer.remove(renewal)
   }
 
   async close(): Promise<void> {
-    this.#stopped = true
-    for (const { renewal } of this.#entries.values()) {
-      this.remove(renewal)
-      renewal.closed()
-    }
-    this.#cancelStreams()
-    await this.#running
+    this.#isClosed = true
+    await Promise.all(this.#renewers.map(renewer => renewer.close()))
   }
 
-  #cancelStreams(): void {
-    this.#stream?.cancel()
-    this.#earlier?.cancel()
-  }
-
-  #schedule(entry: Entry): void {
-    entry.cancelTimer()
-    const { clock } = this.#transport.settings
-    const expiresAt = entry.heardAt + entry.renewal.ttlMs
-    const at = Math.min(entry.askAt, expiresAt)
-    entry.cancelTimer = clock.timer(Math.max(at - clock.now(), 0), () => this.#due(entry))
-  }
-
-  #due(entry: Entry): void {
-    const now = this.#transport.settings.clock.now()
-    if (now >= entry.heardAt + entry.renewal.ttlMs) {
-      const seconds = entry.renewal.ttlMs / 1_000
-      this.#lose(
-        entry,
-        `lease ${entry.renewal.id} could not be renewed for ${seconds} s and may have expired`,
-      )
-      return
-    }
-    if (now >= entry.askAt) this.#ask(entry, now)
-    this.#schedule(entry)
-  }
-
-  #ask(entry: Entry, now: number): void {
-    entry.askAt = now + entry.renewal.ttlMs / 3
-    // The next stream asks for every lease as soon as it is there.
-    this.#stream?.renew(entry.renewal.id, now)
-  }
-
-  #lose(entry: Entry, text: string): void {
-    this.remove(entry.renewal)
-    entry.renewal.lost(new KvorumError('ERR_KV_LEASE_LOST', text))
-  }
-
-  async #run(): Promise<void> {
-    const { settings, closing } = this.#transport
-    let failures = 0
-    while (!this.#stopped && !closing.aborted && this.#entries.size > 0) {
-      try {
-        await this.#connection(() => (failures = 0))
-      } catch (error) {
-        if (this.#entries.size > 0) settings.logger.warn({ error }, 'keep-alive lost its server')
-      }
-      if (this.#stopped || closing.aborted || this.#entries.size === 0) break
-      const pause = backoffMs(settings.retry, ++failures, settings.clock.random())
-      await sleep(settings.clock, pause, closing).catch(() => undefined)
-    }
-    this.#running = null
-  }
-
-  async #connection(heard: () => void): Promise<void> {
-    const open = await this.#transport.stream(METHODS.leaseKeepAlive)
-    // The last lease may have been removed while there was no stream to cancel.
-    if (this.#entries.size === 0) return open.stream.cancel()
-    const stream = new RenewalStream(open, (response, sentAt) => {
-      heard()
-      this.#receive(response, sentAt)
-    })
-    this.#stream = stream
-    try {
-      this.#askAll()
-      await stream.spent
-    } finally {
-      this.#stream = null
-      this.#earlier?.cancel()
-      this.#earlier = stream
-    }
-  }
-
-  #askAll(): void {
-    const now = this.#transport.settings.clock.now()
-    for (const entry of this.#entries.values()) {
-      this.#ask(entry, now)
-      this.#schedule(entry)
-    }
-  }
-
-  #receive(response: pb.LeaseKeepAliveResponse, sentAt: number | null): void {
-    const entry = this.#entries.get(response.ID)
-    if (entry === undefined) return
-    if (response.TTL <= 0) {
-      this.#lose(entry, `lease ${response.ID} has expired or was revoked`)
-      return
-    }
-    entry.heardAt = Math.max(entry.heardAt, sentAt ?? -Infinity)
-    this.#schedule(entry)
+  #withRoom(): Renewer {
+    const all = this.#renewers
+    const first = all.find(({ size }) => size < STREAM_LEASES)
+    if (first !== undefined) return first
+    if (all.length < STREAMS_MAX) all.push(new Renewer(this.#transport))
+    return all.reduce((least, other) => (other.size < least.size ? other : least))
   }
 }

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import { closedError, KvorumError } from './error.js'
-import type { KeepAlive, Renewal } from './keepAlive.js'
+import type { KeepAlive } from './keepAlive.js'
+import type { Renewal } from './renewer.js'
 
 export interface LeaseEvents {
   /**

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import t from 'tap'
-import { connect, KvorumClient } from '@kvorum/client'
+import { connect, KvorumClient, type Lease } from '@kvorum/client'
 import { codec, type InProcessCalls } from '@kvorum/protocol'
 import { FakeServer, until, type FakeStream } from './fakeServer.js'
 import { ManualClock } from './manualClock.js'
@@ -106,4 +106,44 @@ t.test('a lease is not affected by an earlier one with the same id', async t => 
   t.equal(lease.signal.aborted, false)
   clock.advance(1)
   t.equal(lease.signal.aborted, true, 'the client still looks after it')
+})
+
+t.test('many leases are spread over a limited number of streams', async t => {
+  const streams: { readonly leases: Set<bigint>; isOpen: boolean }[] = []
+  const calls: InProcessCalls = {
+    unary: (_path, request, _fields, answered) => {
+      const grant = codec('etcdserverpb.LeaseGrantRequest').decode(request)
+      setImmediate(answered, codec('etcdserverpb.LeaseGrantResponse').encode(grant))
+      return () => undefined
+    },
+    stream: () => {
+      const stream = { leases: new Set<bigint>(), isOpen: true }
+      streams.push(stream)
+      return {
+        send: request =>
+          void stream.leases.add(codec('etcdserverpb.LeaseKeepAliveRequest').decode(request).ID),
+        halfClose: () => undefined,
+        cancel: () => void (stream.isOpen = false),
+      }
+    },
+  }
+  const clock = new ManualClock()
+  const db = new KvorumClient({ endpoints: 'own', clock }, new Map([['own', () => calls]]))
+  t.teardown(() => db.close())
+  const leases: Lease[] = []
+  const grantUpTo = async (count: number): Promise<number[]> => {
+    while (leases.length < count) leases.push(await db.lease(9, { id: BigInt(leases.length + 1) }))
+    clock.advance(3_000)
+    await until(
+      () => streams.reduce((sum, stream) => sum + stream.leases.size, 0) === count,
+      'all are renewed',
+    )
+    return streams.map(stream => stream.leases.size)
+  }
+  t.same(await grantUpTo(150), [64, 64, 22])
+  t.same(await grantUpTo(3_200), Array<number>(32).fill(100))
+  await db.lease(9, { id: 150n })
+  t.match(leases[149]!.signal.reason, { code: 'ERR_KV_LEASE_LOST' }, 'its id was granted again')
+  await db.close()
+  t.notOk(streams.some(({ isOpen }) => isOpen))
 })
