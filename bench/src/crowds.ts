@@ -13,7 +13,6 @@ import { figure, markdownTable } from './table.js'
 const USAGE = `npm run bench:crowds -- [options]
   --clients N    instead of each load's own number
   --only TEXT    the loads with this in their name
-  --shards N     of kvorum (1)
   --etcd PATH    the etcd binary or its directory (the one on your PATH, if any)
   --without-etcd measure only kvorum`
 
@@ -23,7 +22,6 @@ const { values } = parseArgs({
   options: {
     clients: { type: 'string' },
     only: { type: 'string', default: '' },
-    shards: { type: 'string', default: '1' },
     etcd: { type: 'string' },
     'without-etcd': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -46,13 +44,12 @@ async function measureAll(): Promise<void> {
   const systems = values['without-etcd']
     ? (['ours'] as const)
     : (['ours', 'etcd'] as const).filter(isInstalled)
-  const shards = positive('shards', values.shards)
   const clients = values.clients === undefined ? null : positive('clients', values.clients)
   const clusters = new Clusters()
   const rows: string[][] = []
   for (const [name, size, load] of LOADS)
     for (const system of name.includes(values.only) ? systems : []) {
-      const cluster = await clusters.start({ system, nodes: 3, shards })
+      const cluster = await clusters.start({ system, nodes: 3 })
       rows.push([name, versionOf(system), ...(await measure(cluster, clients ?? size, load))])
       await clusters.close(cluster)
     }

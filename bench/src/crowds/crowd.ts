@@ -17,7 +17,7 @@ export interface Crowd {
 /** Prepares a cluster, and returns what each participant does. */
 export type Load = (crowd: Crowd) => Promise<(participant: number) => Promise<unknown>>
 
-export const PATIENCE_MS = 60_000
+export const PATIENCE_MS = 90_000
 const CONNECTIONS = 12
 
 export const each = <Value>(count: number, make: (at: number) => Value): Value[] =>

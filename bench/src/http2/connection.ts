@@ -39,7 +39,8 @@ export class Http2Connection {
   #nextId = 1
   #sendWindow = WINDOW_DEFAULT
   #peerStreamWindow = WINDOW_DEFAULT
-  #streamsMax = 100
+  /** A server that names no limit, such as etcd, has none. */
+  #streamsMax = Infinity
   #consumed = 0
   #flushing = false
   #draining = false
