@@ -1,3 +1,5 @@
+// Not the global one, which a program's tests may replace with a fake timer.
+import { setImmediate } from 'node:timers'
 import { codec, type pb } from '@kvorum/protocol'
 
 const REQUEST = codec('kvorum.v1.PipeRequest')
@@ -12,7 +14,10 @@ const FIELD_BYTES = 8
 /** Not taken by the connection yet. Calls beyond it go by themselves; without it a slow server would fill the memory. */
 const UNSENT_BYTES_MAX = 1024 * 1024
 
-/** What one stream has to say. Everything that comes in one turn of the event loop leaves together. */
+/**
+ * What one stream has to say. The gRPC library sends only one message in a round of the event loop, and queues the rest. So the first
+ * calls of a round leave at once, and all later ones together at its end.
+ */
 export class Outbox {
   readonly #write: (message: Buffer, sent: () => void) => void
   #calls: Call[] = []
@@ -21,6 +26,7 @@ export class Outbox {
   /** Bytes that the connection has not taken. */
   #unsent = 0
   #scheduled = false
+  #hasSentInRound = false
 
   constructor(write: (message: Buffer, sent: () => void) => void) {
     this.#write = write
@@ -55,7 +61,7 @@ export class Outbox {
   }
 
   #schedule(): void {
-    if (this.#scheduled) return
+    if (this.#scheduled || this.#hasSentInRound) return
     this.#scheduled = true
     process.nextTick(this.flush)
   }
@@ -70,6 +76,13 @@ export class Outbox {
     this.#bytes = 0
     this.#unsent += message.length
     this.#write(message, () => (this.#unsent -= message.length))
+    if (!this.#hasSentInRound) setImmediate(this.#endRound)
+    this.#hasSentInRound = true
+  }
+
+  readonly #endRound = (): void => {
+    this.#hasSentInRound = false
+    this.flush()
   }
 }
 

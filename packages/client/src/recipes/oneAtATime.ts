@@ -7,7 +7,7 @@ export class OneAtATime {
 
   /** The signal ends only the wait for its turn. */
   async run<Value>(work: () => Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
-    signal?.throwIfAborted()
+    if (signal?.aborted === true) throw signal.reason
     let start!: () => void
     const turn = new Promise<void>(resolve => (start = resolve))
     this.#line.add(start)
@@ -16,7 +16,7 @@ export class OneAtATime {
       return await work()
     } catch (error) {
       // The others would probably fail too, and each would wait for all timeouts before its own.
-      if (signal?.aborted !== true) for (const other of this.#line) other()
+      if (!signal?.aborted) for (const other of this.#line) other()
       throw error
     } finally {
       this.#line.delete(start)

@@ -79,7 +79,7 @@ export function admit(edge: Edge, { labels }: AnyHandler, meta: CallMeta): Refus
   return null
 }
 
-/** Queued large reads have a limit of their own, and do not keep small requests out. */
+/** Queued large reads and logins have limits of their own, and do not keep small requests out. */
 const inProgress = ({ state, reads, auth }: Edge): number =>
   state.pending - reads.queued - auth.loginQueue.waiting
 
