@@ -90,6 +90,28 @@ t.test('a wrong password that is repeated counts once, and works as soon as it i
   }),
 )
 
+t.test('repeats of a wrong password count as requests in progress', t =>
+  withServer(
+    t,
+    async (_caller, server) => {
+      await withUsers(server)
+      const statuses: number[] = []
+      const poll = async (): Promise<unknown> =>
+        statuses.push((await ask(server, 'GET', '/r/1', undefined, basic('reader', 'outdated'))).status)
+      await poll()
+      let release = (): void => {}
+      server.node.held = new Promise(resolve => (release = resolve))
+      const polls = [poll(), poll(), poll()]
+      await until(() => statuses.length > 1, 'one is refused')
+      server.node.held = null
+      release()
+      await Promise.all(polls)
+      t.same(statuses, [401, 429, 401, 401])
+    },
+    ['--max-pending-requests=2'],
+  ),
+)
+
 t.test('whoever may write and not read, writes', t =>
   withServer(t, async (_caller, server) => {
     await withUsers(server)

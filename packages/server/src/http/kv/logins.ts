@@ -71,8 +71,12 @@ export class Logins {
     return this.#edge.node.auth()?.fence
   }
 
+  /** Anybody can cause this request, so it counts as one in progress. If there is no room, an ordinary login decides. */
   async #isCurrent({ fence }: Login): Promise<boolean> {
-    const fresh = await this.#edge.auth.refresh(this.#edge.node)
+    const { auth, node, state, limits } = this.#edge
+    if (state.pending >= limits.pendingRequestsMax) return false
+    state.pending++
+    const fresh = await auth.refresh(node).finally(() => state.pending--)
     return fresh.ok && fence === this.#fence
   }
 
