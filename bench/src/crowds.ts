@@ -13,6 +13,7 @@ import { figure, markdownTable } from './table.js'
 const USAGE = `npm run bench:crowds -- [options]
   --clients N    instead of each load's own number
   --only TEXT    the loads with this in their name
+  --sharded      kvorum keeps the keys in another shard than the leases
   --etcd PATH    the etcd binary or its directory (the one on your PATH, if any)
   --without-etcd measure only kvorum`
 
@@ -22,6 +23,7 @@ const { values } = parseArgs({
   options: {
     clients: { type: 'string' },
     only: { type: 'string', default: '' },
+    sharded: { type: 'boolean', default: false },
     etcd: { type: 'string' },
     'without-etcd': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -49,7 +51,8 @@ async function measureAll(): Promise<void> {
   const rows: string[][] = []
   for (const [name, size, load] of LOADS)
     for (const system of name.includes(values.only) ? systems : []) {
-      const cluster = await clusters.start({ system, nodes: 3 })
+      const flags = system === 'ours' && values.sharded ? ['--initial-split-keys=b'] : []
+      const cluster = await clusters.start({ system, nodes: 3, flags })
       rows.push([name, versionOf(system), ...(await measure(cluster, clients ?? size, load))])
       await clusters.close(cluster)
     }

@@ -1,4 +1,3 @@
-import { compare, op } from '@kvorum/client'
 import { fill } from '../fill.js'
 import { Http2Connection } from '../http2/connection.js'
 import { HOST } from '../loopback.js'
@@ -12,6 +11,7 @@ import {
   unlockRequest,
 } from '../messages.js'
 import { each, PATIENCE_MS, type Crowd, type Load } from './crowd.js'
+import { mutex, mutexJoins } from './mutex.js'
 
 const PASSWORD = 'secret'
 const JOBS_EACH = 5
@@ -59,17 +59,6 @@ const patiently = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(
 const lockRecipe: Load = ({ client }) =>
   Promise.resolve(async at => (await client(at).lock('lock', patiently())).release())
 
-/** The first request of the Mutex of etcd's Go client: it joins the line and finds the holder, in one transaction. */
-const mutexJoins: Load = ({ client }) =>
-  Promise.resolve(at => {
-    const key = `lock/${at}`
-    const holder = op.range({ prefix: 'lock/' }, { sortBy: 'create', order: 'ascending', limit: 1 })
-    return client(at).txn(
-      { compares: [compare.missing(key)], success: [op.put(key, ''), holder] },
-      { timeoutMs: PATIENCE_MS },
-    )
-  })
-
 async function addJobs({ client, size }: Crowd): Promise<void> {
   const queue = client(0).queue('queue')
   for (let job = 0; job < size * JOBS_EACH; job++) await queue.add(`job ${job}`)
@@ -94,7 +83,8 @@ export const LOADS: readonly (readonly [name: string, size: number, load: Load])
   ['logins', 1_000, logins],
   ['lock service', 2_000, lockService],
   ['lock recipe', 2_000, lockRecipe],
-  ['mutex joins', 1_000, mutexJoins],
+  ['Go mutex', 2_000, mutex],
+  ['mutex joins', 2_000, mutexJoins],
   ['full queue', 100, fullQueue],
   ['filling queue', 100, fillingQueue],
 ]

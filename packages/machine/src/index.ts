@@ -47,6 +47,7 @@ export { type History, type HistoryLimits, type HistoryOptions, readHistory } fr
 export { measureShard, type Measured } from './reads/measure.js'
 export { joinEvents, type MergedHistory, mergeHistories } from './reads/mergeHistories.js'
 export { mergePages, mergeRanges, mergeRangesInSteps, partOfRange } from './reads/mergeRanges.js'
+export { hasLine } from './reads/readLine.js'
 export { readNow, readStored } from './reads/readNow.js'
 export { readPage, readRange, readTogether, type ReadReply } from './reads/read.js'
 export { createReader, type Reader } from './reads/reader.js'

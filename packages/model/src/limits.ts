@@ -151,6 +151,12 @@ export const LIMITS = {
   sharedWalkReadsMax: 256,
   /** What they may return together. */
   sharedWalkPairsMax: 2_048,
+  /** A range is indexed as a line if it has at least so many keys, and they fit. It may then grow to twice these bytes. */
+  lineKeysMin: 16,
+  lineBytesMax: 8 * MiB,
+  /** All lines of a node. */
+  linesMax: 64,
+  linesBytesMax: 24 * MiB,
   /** Requests, messages and completions of one turn, and bytes of committed entries that it applies; the next takes
    * the rest. Small writes and their answers count as a quarter. A turn is to end well before 20 ms. */
   turnInputsMax: 128,

@@ -1,4 +1,4 @@
-import { FIRST_LEVEL, IdMap, META_GROUP, NO_REPLICA, type GroupId, type Replica } from '@kvorum/model'
+import { FIRST_LEVEL, IdMap, LIMITS, META_GROUP, NO_REPLICA, type GroupId, type Replica } from '@kvorum/model'
 import { createOperationCounts, createOverlay, storedGroups } from '@kvorum/machine'
 import { NONE_ACCOUNTED, type ShardDescriptor } from '@kvorum/placement'
 import { createBeats } from './beats.js'
@@ -72,7 +72,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     operating: new Map(),
     merging: null,
     unplaced: [],
-    overlay: createOverlay(),
+    overlay: createOverlay(LIMITS.rowCacheBytes, options.limits.lineKeysMin),
     flushing: createFlushing(),
     persisting: createPersisting(),
     diskRoom: createDiskRoom(),

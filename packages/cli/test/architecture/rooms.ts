@@ -54,7 +54,7 @@ export const TOP = '.'
  * everything. A room without a row has no such order.
  */
 export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
-  machine: ['rows', 'state', 'reads', 'leases', 'transactions', 'apply', 'replica', TOP],
+  machine: ['lines', 'rows', 'state', 'reads', 'leases', 'transactions', 'apply', 'replica', TOP],
   sim: [
     'determinism',
     'network',

@@ -64,7 +64,7 @@ export function putAtOnce(
   put: PlainPut,
   isWatched: boolean,
 ): readonly WatchEvent[] | null {
-  if (!isAllowed(machine, at.index, put)) return null
+  if (!isAllowed(machine, at.index, put) || overlay.lines.covers(machine, put)) return null
   if (put.session !== null && claim(machine.sessions, put.session).kind !== 'first') return null
   const { active: layer } = overlay
   const rowKeyBytes = put.keyEnd - put.keyStart + 3

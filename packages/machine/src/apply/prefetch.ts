@@ -55,7 +55,7 @@ function leasesAttachedBy(command: ShardCommand): readonly LeaseId[] {
 function commandNeeds(machine: Machine, command: ShardCommand): StoreNeed {
   switch (command.kind) {
     case 'write':
-      return footprintOf(command.op, machine.range)
+      return footprintOf(command.op, machine.range, true)
     case 'prepare':
       return workNeeds(machine, decodeWork(command.prepare.work))
     case 'leaseRevoke':
@@ -124,21 +124,23 @@ const attachmentsOf = (machine: Machine, lease: LeaseId): StoreNeed => ({
 })
 
 function workNeeds(machine: Machine, work: TransactionWork): StoreNeed {
-  if (isOperation(work)) return footprintOf(work.op, machine.range)
+  // Its ranges are read later, and by one replica only.
+  if (isOperation(work)) return footprintOf(work.op, machine.range, false)
   return work.kind === 'revoke' ? attachmentsOf(machine, work.lease) : NO_NEED
 }
 
 /** A transaction over several shards names the keys of all. Damage in another shard's rows must not stop this one. */
-function footprintOf(op: Op, own: KeyRange): StoreNeed {
+function footprintOf(op: Op, own: KeyRange, withReads: boolean): StoreNeed {
   if (op.kind === 'put')
     return rangeContains(own, op.key) ? { gets: [currentKey(op.key)], scans: [] } : NO_NEED
-  const footprint: Footprint = { own, seen: null, gets: [], scans: [] }
+  const footprint: Footprint = { own, withReads, seen: null, gets: [], scans: [] }
   addOp(footprint, op)
   return { gets: footprint.gets, scans: footprint.scans }
 }
 
 interface Footprint {
   readonly own: KeyRange
+  readonly withReads: boolean
   /** `gets` as strings, once they are too many to search. */
   seen: Set<string> | null
   readonly gets: Uint8Array[]
@@ -155,7 +157,8 @@ function addOp(footprint: Footprint, op: Op): void {
     case 'delete':
       return addRange(footprint, op.range)
     case 'range':
-      if (op.revision === 0 && !op.countOnly && op.order !== 'descend') addRange(footprint, op.range)
+      if (footprint.withReads && op.revision === 0 && !op.countOnly && op.order !== 'descend')
+        addRange(footprint, op.range)
       return
     case 'txn':
       for (const { range } of op.compares) addRange(footprint, range)

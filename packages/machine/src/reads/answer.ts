@@ -1,7 +1,9 @@
 import { EMPTY, type KeyValue, type RangeOp, type RangeReply } from '@kvorum/model'
 
+export const PAIR_CHARGE = 64
+
 /** What a record adds to the size of an answer. Part of the replicated behaviour: replicas refuse alike. */
-export const chargeOf = (kv: KeyValue): number => kv.key.length + kv.value.length + 64
+export const chargeOf = (kv: KeyValue): number => kv.key.length + kv.value.length + PAIR_CHARGE
 
 /** A range's answer and its size. */
 export interface ChargedRange {

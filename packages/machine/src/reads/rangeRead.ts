@@ -12,6 +12,7 @@ import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
 import { chargeOf, matches, shown, type ChargedRange } from './answer.js'
 import type { OwnWrites } from './ownWrites.js'
+import { noteWalk, readLine } from './readLine.js'
 import { createSorting, finishSorting, isTooLarge, sortPage } from './sorting.js'
 import { canWalkBack, takeLongSteps, takeShortStep } from './visible.js'
 import { countKeys, nextKeys, openWalk, type Walk } from './walk.js'
@@ -119,11 +120,14 @@ export function* readPageOp(
 }
 
 function* readSorted(view: View, walk: Walk, op: RangeOp, budget: number): Step<Result<ChargedRange>> {
+  const indexed = yield* readLine(view, walk, op, budget)
+  if (indexed !== null) return ok(indexed)
   const sorting = createSorting(op, budget)
   while (!isTooLarge(sorting)) {
     const page = yield* nextKeys(view, walk)
     if (page === null) break
     sortPage(sorting, page)
   }
+  noteWalk(view, sorting)
   return yield* finishSorting(sorting)
 }

@@ -2,6 +2,7 @@ import { ok, type RangeOp, type RangeReply, type Result, type Revision } from '@
 import type { Step } from '../rows/step.js'
 import { checkRevision, readPageOp, readRangeOp, type PageBounds, type RangeSource } from './rangeRead.js'
 import type { Reader } from './reader.js'
+import { noteWalk } from './readLine.js'
 import { createSorting, finishSorting, sortPage } from './sorting.js'
 import { nextKeys, openWalk } from './walk.js'
 
@@ -40,6 +41,7 @@ export function* readTogether(
   const sortings = ops().map(op => createSorting(op, responseBytesMax))
   for (; page !== null; page = yield* nextKeys(view, walk))
     for (const sorting of sortings) sortPage(sorting, page)
+  noteWalk(view, sortings[0]!)
   const results: Result<ReadReply<RangeReply>>[] = []
   for (const sorting of sortings) {
     const read = yield* finishSorting(sorting)

@@ -1,4 +1,5 @@
 import type { Checksum, GroupId, KeyRange, Revision } from '@kvorum/model'
+import type { LineAccess } from '../lines/lines.js'
 import {
   keysSnapshot,
   layersGet,
@@ -34,7 +35,7 @@ export function createReader(
   at: Revision = Math.max(machine.revision, machine.compactRevision),
 ): Reader {
   const { group, checksum, range, responseBytesMax, compactRevision, applying } = machine
-  const { layers } = snapshot
+  const { layers, lines } = snapshot
   const view: View = {
     checksum,
     revision: machine.revision,
@@ -43,6 +44,7 @@ export function createReader(
     lookup: key => layersGet(layers, key),
     layers: () => layers,
     ahead: null,
+    lineAccess: { lines, machine, applied: machine.applied },
   }
   return { group, checksum, range, responseBytesMax, revision: at, compactRevision, applying, view }
 }
@@ -78,6 +80,10 @@ class CommandView implements View {
 
   layers(): OverlaySnapshot['layers'] {
     return keysSnapshot(this.#overlay).layers
+  }
+
+  get lineAccess(): LineAccess {
+    return { lines: this.#overlay.lines, machine: this.#machine, applied: this.#machine.applied }
   }
 
   get ahead(): Ahead {

@@ -14,11 +14,12 @@ export interface Sorting {
   seen: number
   charge: number
   count: number
+  keyBytes: number
 }
 
 export function createSorting(op: RangeOp, budget: number): Sorting {
   const best = createBest(orderOf(op), op.limit > 0 ? op.limit : Infinity)
-  return { op, budget, best, seen: 0, charge: 0, count: 0 }
+  return { op, budget, best, seen: 0, charge: 0, count: 0, keyBytes: 0 }
 }
 
 export const isTooLarge = ({ charge, budget }: Sorting): boolean => charge > budget
@@ -30,6 +31,7 @@ export function sortPage(sorting: Sorting, page: readonly KeyValue[]): void {
   sorting.count += page.length
   for (const kv of page) {
     if (isTooLarge(sorting)) return
+    sorting.keyBytes += kv.key.length
     if (!matches(op, kv)) continue
     if (cutFirst && sorting.seen > op.limit) continue
     sorting.seen++

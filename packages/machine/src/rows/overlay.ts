@@ -1,4 +1,5 @@
 import { assert, LIMITS, type StoreWrite } from '@kvorum/model'
+import { Lines } from '../lines/lines.js'
 import { Layer, type LayerView } from './layer.js'
 import { DELETED, hashOf } from './rowBytes.js'
 import { copyOf, type Piece, RowCache } from './rowCache.js'
@@ -27,6 +28,7 @@ export interface Overlay {
   /** The last snapshot, while nothing has been written since. */
   snapshot: OverlaySnapshot | null
   readonly cache: RowCache
+  readonly lines: Lines
   /** Rows that soon change or go, by whom they are of: written when somebody looks, or the layer is closed. */
   late: Map<object, () => StoreWrite>
 }
@@ -45,12 +47,17 @@ export interface OverlaySnapshot {
   /** Newest first. */
   readonly layers: readonly LayerView[]
   readonly activeId: number
+  /** These go on changing, but can be read as they were. */
+  readonly lines: Lines
 }
 
 /** Charged per write besides its bytes: the numbers that say where it lies. */
 export const WRITE_OVERHEAD_BYTES = 32
 
-export const createOverlay = (cacheBytes: number = LIMITS.rowCacheBytes): Overlay => ({
+export const createOverlay = (
+  cacheBytes: number = LIMITS.rowCacheBytes,
+  lineKeysMin: number = LIMITS.lineKeysMin,
+): Overlay => ({
   active: new Layer(),
   activeId: 1,
   activeBytes: 0,
@@ -59,6 +66,7 @@ export const createOverlay = (cacheBytes: number = LIMITS.rowCacheBytes): Overla
   dropped: 0,
   snapshot: null,
   cache: new RowCache(cacheBytes),
+  lines: new Lines(lineKeysMin),
   late: new Map(),
 })
 
@@ -166,9 +174,9 @@ export function overlaySnapshot(overlay: Overlay): OverlaySnapshot {
 export function keysSnapshot(overlay: Overlay): OverlaySnapshot {
   if (overlay.snapshot !== null) return overlay.snapshot
   const layers = overlay.frozen.map(({ layer }) => ({ layer, size: layer.size })).reverse()
-  const { active, activeId } = overlay
+  const { active, activeId, lines } = overlay
   if (active.size > 0) layers.unshift({ layer: active, size: active.size })
-  overlay.snapshot = { layers, activeId }
+  overlay.snapshot = { layers, activeId, lines }
   return overlay.snapshot
 }
 

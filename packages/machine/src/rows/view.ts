@@ -8,6 +8,7 @@ import {
   type StoreScan,
   toKeyString,
 } from '@kvorum/model'
+import type { LineAccess } from '../lines/lines.js'
 import { mergePage, type MergedPage } from './mergePage.js'
 import type { LayerView } from './layer.js'
 import { layersGet, type OverlaySnapshot } from './overlay.js'
@@ -35,6 +36,7 @@ export interface View {
   lookup(key: Uint8Array): Uint8Array | null | undefined
   layers(): readonly LayerView[]
   readonly ahead: Ahead | null
+  readonly lineAccess: LineAccess
 }
 
 /** Answers that are known before they are asked for. */

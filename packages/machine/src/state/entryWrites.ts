@@ -99,11 +99,14 @@ function flushPending(entry: EntryWrites): void {
   entry.pendingBytes = 0
 }
 
+const NO_EVENTS: readonly WatchEvent[] = []
+
 /** The last step of an entry, together with the group's positions. */
 export function closeEntry(entry: EntryWrites): void {
   const { machine, overlay } = entry
   flushPending(entry)
   putPositions(machine, overlay)
+  overlay.lines.follow(machine, entry.changed ? entry.events : NO_EVENTS)
   if (machine.applying !== 0) {
     overlayPut(overlay, { key: groupKey(machine.group, 'applying'), value: null })
     machine.applying = 0

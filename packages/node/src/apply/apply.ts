@@ -10,7 +10,6 @@ import {
   type Revision,
   type StoreAnswer,
   type StoreNeed,
-  type StoreScan,
 } from '@kvorum/model'
 import {
   overlayBytes,
@@ -23,7 +22,6 @@ import {
   prefetchPut,
   showCommand,
   type Applied,
-  type OverlaySnapshot,
 } from '@kvorum/machine'
 import {
   accountEnd,
@@ -65,6 +63,7 @@ import { waitForLocks } from '../transactions/lockOrder.js'
 import { answerAlarm, recheckAlarms } from '../requests/alarmChanges.js'
 import { alarmsChanged } from '../upkeep/alarms.js'
 import { publish } from '../watch/publish.js'
+import { joinNeeds } from './jointNeed.js'
 import { earlierProposalsLost, proposalLost } from './lostProposal.js'
 import { applyPut } from './putApply.js'
 import { applyShardEntry, needsRevision, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
@@ -178,20 +177,21 @@ function fetchBatch(turn: Turn, group: Group): void {
     const { command, header } = pending
     return command === null ? NOTHING : notInMemory(overlay, prefetch(machine.shard, command, header))
   })
-  const need = joined(needs)
+  const { need, share } = joinNeeds(needs)
   if (need.gets.length === 0 && need.scans.length === 0) {
     applyBatch(turn, group)
     return
   }
   const snapshot = keysSnapshot(overlay)
-  if (need.scans.length > 1) applying.scannedAt = turn.state.nextId
+  if (needs.reduce((sum, { scans }) => sum + scans.length, 0) > 1) applying.scannedAt = turn.state.nextId
   applying.waiting = true
   runTask(
     turn,
     applyingWork(group, {
       step: fetchOnce(need, answer => keepRows(overlay, turn.state.options.checksum, need, answer)),
       done: (later, answer) => {
-        shareAnswer(rest, needs, answer, snapshot)
+        for (const [at, own] of share(answer).entries())
+          rest[at]!.prefetched = { need: needs[at]!, answer: own, overlay: snapshot }
         applying.waiting = false
         applyBatch(later, group)
       },
@@ -201,16 +201,6 @@ function fetchBatch(turn: Turn, group: Group): void {
 
 const NOTHING: StoreNeed = { gets: [], scans: [] }
 
-function joined(needs: readonly StoreNeed[]): StoreNeed {
-  const gets: Uint8Array[] = []
-  const scans: StoreScan[] = []
-  for (const need of needs) {
-    for (const key of need.gets) gets.push(key)
-    for (const scan of need.scans) scans.push(scan)
-  }
-  return { gets, scans }
-}
-
 /** `look` sees the answer before anybody else, and may find it damaged. */
 function* fetchOnce(
   need: StoreNeed,
@@ -219,22 +209,6 @@ function* fetchOnce(
   const answer = yield need
   look(answer)
   return answer
-}
-
-function shareAnswer(
-  batch: readonly Pending[],
-  needs: readonly StoreNeed[],
-  answer: StoreAnswer,
-  overlay: OverlaySnapshot,
-): void {
-  let value = 0
-  let page = 0
-  batch.forEach((pending, i) => {
-    const need = needs[i]!
-    const values = answer.values.slice(value, (value += need.gets.length))
-    const pages = answer.pages.slice(page, (page += need.scans.length))
-    pending.prefetched = { need, answer: { values, pages }, overlay }
-  })
 }
 
 /** What the store work of applying has in common: it ends without a trace when the group's state is dropped. */

@@ -12,6 +12,7 @@ import {
   type TxnOp,
 } from '@kvorum/model'
 import {
+  hasLine,
   keepingRows,
   readNow,
   readPage,
@@ -92,7 +93,12 @@ export function readLocally(turn: Turn, group: Group, call: Call, ageMs = 0): vo
   const failed = (later: Turn): void => {
     if (!call.done) awaitLeader(later, group, call)
   }
-  if (op.kind === 'range' && request.pageBytes === undefined && canShareWalk(op))
+  if (
+    op.kind === 'range' &&
+    request.pageBytes === undefined &&
+    canShareWalk(op) &&
+    !hasLine(shard, overlay, op, at?.revision)
+  )
     return shareWalk(turn, shard, at?.revision, { call, op, done, failed })
   const { view, step } = readFromStore(turn, shard, request)
   runStoreRead(turn, call, { group: group.id, view, step, done, failed })

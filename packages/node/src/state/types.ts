@@ -215,6 +215,7 @@ export interface NodeLimits {
   readonly watchBacklogBytesMax: number
   readonly largeReadBytes: number
   readonly scanningReadsMax: number
+  readonly lineKeysMin: number
   readonly largeReadsMax: number
   readonly snapshotPageRowsMax: number
   readonly pageBytesMax: number

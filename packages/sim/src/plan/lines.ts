@@ -4,7 +4,11 @@ import type { ShardFaults } from './shardFaults.js'
 /** The faults of another profile, while many clients join a line and ask who is ahead of them, as for a lock. */
 export const withLines: ShardFaults = (base, random) => ({
   ...base,
-  tuning: { ...base.tuning, scanningReadsMax: random.pick([1, 64]) },
+  tuning: {
+    ...base.tuning,
+    scanningReadsMax: random.pick([1, 64]),
+    lineKeysMin: random.pick([1, 1, 4, 100]),
+  },
   workload: {
     ...base.workload,
     kinds: ['ranges'],

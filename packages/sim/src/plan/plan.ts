@@ -114,6 +114,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       watchQueueBytesMax: own.pick([300, 5_000, 1_000_000]),
       watchBacklogBytesMax: tuning.watchBacklogBytesMax ?? LIMITS.watchBacklogBytesMax,
       largeReadBytes: tuning.largeReadBytes ?? LIMITS.largeReadBytes,
+      lineKeysMin: tuning.lineKeysMin ?? LIMITS.lineKeysMin,
       scanningReadsMax: tuning.scanningReadsMax ?? LIMITS.scanningReadsMax,
       largeReadsMax: tuning.largeReadsMax ?? LIMITS.largeReadsMax,
       snapshotPageRowsMax: tuning.pageRowsMax,

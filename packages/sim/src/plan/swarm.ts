@@ -102,6 +102,7 @@ export interface TuningOptions {
   readonly keptLogBytesMax?: number
   readonly watchBacklogBytesMax?: number
   readonly largeReadBytes?: number
+  readonly lineKeysMin?: number
   readonly scanningReadsMax?: number
   readonly largeReadsMax?: number
   readonly shardCachesBytesMax?: number

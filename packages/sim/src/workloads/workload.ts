@@ -94,7 +94,12 @@ export class Workload {
     }
     if (plan.swarm.workload.lines === true && random.chance(0.9)) {
       const group = areas[0]!
-      const request = lineRequest(random, group, this.#cluster.truthOf(group).revision, this.#value(random))
+      const request = lineRequest(
+        random,
+        oracle ? areas : [group],
+        this.#cluster.truthOf(group).revision,
+        this.#value(random),
+      )
       this.#ask(client, group, request, outcome => this.#done(client, outcome))
       return
     }
