@@ -13,7 +13,7 @@ import { encodeMetaCommand } from '@kvorum/placement'
 import { split as splitAt } from './merges.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put, reply } from './requests.js'
-import { locks, revisionOf, threeShards, write } from './threeShards.js'
+import { heldLocks, ledBy, locks, revisionOf, threeShards, write } from './threeShards.js'
 
 /** Leases whose keys are in several shards: they live in the first, and end everywhere at one revision. */
 
@@ -152,6 +152,21 @@ void t.test(
     }
   },
 )
+
+void t.test('no other shard prepares the end of a lease before its home has', async t => {
+  const cluster = threeShards()
+  const [node] = cluster.nodes as [MiniNode]
+  ledBy(cluster, node)
+  reply(cluster.ask(node, grant(7n)))
+  reply(cluster.ask(node, put('z', '1', 7n)))
+  cluster.until(() => locks(cluster) === 0)
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === HOME
+  node.request(revoke(7n))
+  cluster.run(50)
+  t.equal(heldLocks(cluster), 0)
+  cluster.isLost = () => false
+  cluster.until(() => keysIn(cluster, node).length === 0)
+})
 
 void t.test('many keys are attached at once, and more than are locked one by one', async t => {
   const cluster = threeShards()

@@ -130,7 +130,8 @@ function startTry(turn: Turn, work: ClientTransaction, shares: readonly Share[])
     const encoded = encodeShardCommand({ kind: 'prepare', prepare, after: 0, endedBelow }, header)
     return [group, newPart(group, locks, encoded, bytes)]
   })
-  const { coordinator, orders } = beginTransaction(id, age, participants)
+  const order = work.task.kind === 'revoke' ? 'primaryFirst' : 'together'
+  const { coordinator, orders } = beginTransaction(id, age, participants, order)
   const running: Running = {
     work,
     map: turn.state.shards,

@@ -25,7 +25,13 @@ export interface Coordinator {
 }
 
 export type CoordinatorPhase =
-  | { readonly kind: 'preparing'; readonly voted: readonly GroupId[]; readonly after: Revision }
+  | {
+      readonly kind: 'preparing'
+      readonly voted: readonly GroupId[]
+      /** Asked once the primary has prepared. */
+      readonly unasked: readonly GroupId[]
+      readonly after: Revision
+    }
   | { readonly kind: 'asking'; readonly after: Revision }
   | { readonly kind: 'deciding'; readonly outcome: TransactionOutcome }
   | { readonly kind: 'ending'; readonly outcome: TransactionOutcome; readonly waiting: readonly GroupId[] }
@@ -54,17 +60,31 @@ const inPhase = ({ id, age, primary, participants }: Coordinator, phase: Coordin
   phase,
 })
 
-/** `participants` are the groups touched, the primary first. */
+const prepareIn = (group: GroupId): CoordinatorOrder => ({ kind: 'prepare', group })
+
+/**
+ * `participants` are the groups touched, the primary first. The end of a lease needs `primaryFirst`: until the home has locked the
+ * lease, a shard that has prepared can be split, and a key can be attached in the new half, which would never hear of the end.
+ */
 export function beginTransaction(
   id: TransactionId,
   age: TransactionAge,
   participants: readonly GroupId[],
+  order: 'together' | 'primaryFirst' = 'together',
 ): Step {
   const [primary] = participants
   assert(primary !== undefined, () => 'a transaction must involve at least one shard')
+  const asked = order === 'together' ? participants : [primary]
+  const unasked = participants.slice(asked.length)
   return {
-    coordinator: { id, age, primary, participants, phase: { kind: 'preparing', voted: [], after: 0 } },
-    orders: participants.map(group => ({ kind: 'prepare', group })),
+    coordinator: {
+      id,
+      age,
+      primary,
+      participants,
+      phase: { kind: 'preparing', voted: [], unasked, after: 0 },
+    },
+    orders: asked.map(prepareIn),
   }
 }
 
@@ -87,7 +107,10 @@ export function voteArrived(coordinator: Coordinator, group: GroupId, vote: Vote
       const voted = [...phase.voted, group]
       const after = Math.max(phase.after, vote.after)
       if (!coordinator.participants.every(participant => voted.includes(participant)))
-        return { coordinator: inPhase(coordinator, { kind: 'preparing', voted, after }), orders: [] }
+        return {
+          coordinator: inPhase(coordinator, { kind: 'preparing', voted, unasked: [], after }),
+          orders: phase.unasked.map(prepareIn),
+        }
       return {
         coordinator: inPhase(coordinator, { kind: 'asking', after }),
         orders: [{ kind: 'askRevision' }],

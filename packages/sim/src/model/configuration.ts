@@ -135,6 +135,7 @@ export type Breach =
   | 'attachedNotLocked'
   | 'elsewhereForgotten'
   | 'endAsksTooFew'
+  | 'homeNotFirst'
   | 'plainEndNotJudged'
   | 'splitNotNoted'
   | 'farRangeNotChecked'

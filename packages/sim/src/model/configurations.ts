@@ -248,6 +248,13 @@ export const CLOSED_LEASES: readonly Configuration[] = [
     splits: [split('y', 2)],
     mustFinish: true,
   }),
+  configuration('a lease with a key elsewhere, it ends, a split there, a key is attached in the new shard', {
+    attached: ['x'],
+    transactions: [attachOver('y'), END_LEASE_OVER],
+    splits: [split('y', 2)],
+    patientShards: true,
+    prompt: ['oracle', 'leaders'],
+  }),
   configuration('a lease with keys here and there, it ends, a split of its home', {
     attached: ['c', 'x'],
     transactions: [END_LEASE_OVER],

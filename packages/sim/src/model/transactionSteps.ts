@@ -226,7 +226,13 @@ function begin(context: Context, world: World, t: number): World {
   const shards = participantsOf(plan, world, t)
   const places = work === 'endLease' ? elsewhereOf(world) : rangesElsewhere(world, writes)
   const groups = shards.map(s => world.shards[s]!.group)
-  const { coordinator, orders } = rules.beginTransaction(id, age, groups)
+  const isHomeFirst = work === 'endLease' && plan.breach !== 'homeNotFirst'
+  const { coordinator, orders } = rules.beginTransaction(
+    id,
+    age,
+    groups,
+    isHomeFirst ? 'primaryFirst' : 'together',
+  )
   const parts = shards.map((s, k) => {
     const { range } = world.shards[s]!.end
     const locks =

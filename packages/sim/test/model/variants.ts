@@ -454,6 +454,17 @@ const LEASES: readonly Variant[] = [
     'endAsksTooFew',
   ),
   breached(
+    'the end of a lease is prepared in all shards at once',
+    {
+      attached: ['x'],
+      transactions: [attachOver('y'), END_LEASE_OVER],
+      splits: [split('y', 2)],
+      patientShards: true,
+      prompt: ['oracle', 'leaders'],
+    },
+    'homeNotFirst',
+  ),
+  breached(
     'a lease ends in its home without another look',
     { writes: [END_LEASE], transactions: [attachOver('x')] },
     'plainEndNotJudged',
