@@ -198,3 +198,57 @@ t.test('the lines that were read last are kept, within their budget', async t =>
   for (let at = 0; at < 8; at++) index(large, ending(at))
   t.ok(large.overlay.lines.bytes <= LIMITS.linesBytesMax)
 })
+
+t.test('ranges that are read once, or have huge bounds, push out no line', async t => {
+  const shard = lineOf(20)
+  for (let at = 0; at < 2 * LIMITS.linesMax; at++) read(shard, `get l m${at} by=mod asc limit=1`)
+  t.equal(read(shard).scans, 0)
+  const huge = `get l ${'m'.repeat(10_000)} by=mod asc limit=1`
+  t.same(
+    [1, 2, 3].map(() => read(shard, huge).scans),
+    [1, 1, 1],
+  )
+})
+
+t.test('a line recovers from a large value', async t => {
+  const shard = lineOf(20)
+  run(shard, `put l0 ${'v'.repeat(20_000)}`)
+  run(shard, 'del l0')
+  t.same(
+    [1, 2, 3, 4].map(() => read(shard, 'get l m by=create asc limit=64').scans),
+    [1, 1, 1, 0],
+  )
+})
+
+t.test('many deleted keys are read in one walk, not one by one', async t => {
+  const shard = lineOf(100)
+  run(shard, 'del l m')
+  let fetches = 0
+  prepareRead(shard, 'get l m by=create asc limit=100 rev=101')(() => fetches++)
+  t.ok(fetches < 5, `${fetches} fetches`)
+})
+
+t.test('a line grows to thousands, empties in any order, and fills again', async t => {
+  const random = createRandom(1)
+  const shard = lineOf(20)
+  const line = Array.from({ length: 20 }, (_, at) => ({ key: `l${at}`, create: at + 2 }))
+  let scans = 0
+  for (let step = 0; step < 3_100; step++) {
+    const key = `l-${step}`
+    if (step >= 1_500 && step < 3_020) run(shard, `del ${line.splice(random.below(line.length), 1)[0]!.key}`)
+    else line.push({ key, create: execute(shard, parseCommand(`put ${key} v`)).revision })
+    const bound = 1 + random.below(shard.machine.revision)
+    for (const [options, wanted] of [
+      [`asc mincreate=${bound}`, line.filter(({ create }) => create >= bound)],
+      [`desc maxcreate=${bound}`, line.filter(({ create }) => create <= bound).reverse()],
+    ] as const) {
+      const found = read(shard, `get l m by=create limit=3 ${options}`)
+      assert.deepEqual(
+        found.text.match(/l-?\d+/g) ?? [],
+        wanted.slice(0, 3).map(place => place.key),
+      )
+      scans += found.scans
+    }
+  }
+  t.equal(scans, 0)
+})

@@ -6,7 +6,7 @@ import {
   type Revision,
   type WatchEvent,
 } from '@kvorum/model'
-import { positionOf, type Corrections, type Place } from './places.js'
+import { Places, type Corrections, type Place } from './places.js'
 
 export type LineOrder = 'create' | 'mod'
 
@@ -36,8 +36,8 @@ export const PLACE_BYTES = 80
  */
 export class Line {
   readonly order: LineOrder
-  /** Oldest first. Null: not loaded yet. */
-  #places: Place[] | null = null
+  /** Null: not loaded yet. */
+  #places: Places | null = null
   /** All changes after `#since`, in the order of the log. */
   readonly #recent: Change[] = []
   #since: Moment
@@ -72,7 +72,7 @@ export class Line {
 
   /** It does not match the store, or following its changes costs more than walking its keys would. */
   get isUseless(): boolean {
-    const keys = this.#places?.length ?? this.#walkedKeys
+    const keys = this.#places?.count ?? this.#walkedKeys
     return this.#isBroken || this.#unreadChanges > 2 * RECENT_CHANGES + keys / 2
   }
 
@@ -102,11 +102,11 @@ export class Line {
   }
 
   /** `places`: of all keys after the entry `applied`, oldest first. */
-  endLoad(places: Place[], applied: Index): void {
+  endLoad(places: readonly Place[], applied: Index): void {
     if (this.isLoaded) return
-    this.#places = places
+    this.#places = new Places(places)
     for (const { key } of places) this.#bytes += PLACE_BYTES + key.length
-    for (const change of this.#recent) if (change.applied > applied) this.#move(places, change)
+    for (const change of this.#recent) if (change.applied > applied) this.#move(this.#places, change)
   }
 
   giveUp(): void {
@@ -126,12 +126,12 @@ export class Line {
   }
 
   /** The places now, and how they differed at the moment. Valid until the next change. Null: the line does not know. */
-  at(moment: Moment): { places: readonly Place[]; corrections: Corrections; count: number } | null {
+  at(moment: Moment): { places: Places; corrections: Corrections; count: number } | null {
     const places = this.#places
     if (places === null || !this.serves(moment)) return null
     this.#unreadChanges = 0
     const corrections: Corrections = new Map()
-    let count = places.length
+    let count = places.count
     for (const { applied, revision, key, before, after } of this.#recent) {
       if (applied <= moment.applied && revision <= moment.revision) continue
       if (!corrections.has(key)) corrections.set(key, before)
@@ -145,16 +145,14 @@ export class Line {
     return kv[this.order]
   }
 
-  #move(places: Place[], { key, before, after }: Change): void {
-    if (before === after) return
+  #move(places: Places, { key, before, after }: Change): void {
+    if (before === after || this.#isBroken) return
     if (before !== null) {
-      const [gone] = places.splice(positionOf(places, { key, revision: before }), 1)
-      if (gone?.key !== key) this.giveUp()
+      if (!places.remove({ key, revision: before })) this.giveUp()
       this.#bytes -= PLACE_BYTES + key.length
     }
     if (after !== null) {
-      const place = { key, revision: after }
-      places.splice(positionOf(places, place), 0, place)
+      places.add({ key, revision: after })
       this.#bytes += PLACE_BYTES + key.length
     }
   }

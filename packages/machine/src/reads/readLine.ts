@@ -2,7 +2,7 @@ import { fromKeyString, isPoint, LIMITS, toKeyString } from '@kvorum/model'
 import type { KeyValue, RangeOp, Revision } from '@kvorum/model'
 import type { Line, LineOrder } from '../lines/line.js'
 import { fitsLine, type LineAccess } from '../lines/lines.js'
-import { oldestFirst, select, type Place, type Selection } from '../lines/places.js'
+import { oldestFirst, type Place, type Selection } from '../lines/places.js'
 import type { Overlay } from '../rows/overlay.js'
 import { sortInSteps } from '../rows/sortInSteps.js'
 import type { Step } from '../rows/step.js'
@@ -39,7 +39,12 @@ export function hasLine(machine: Machine, { lines }: Overlay, op: RangeOp, at = 
 
 /** Called after a walk over a whole range, so that later reads can do without. */
 export function noteWalk({ lineAccess: { lines, machine } }: View, sorting: Sorting): void {
-  if (isLineOp(sorting.op)) lines.walked(machine, sorting.op, sorting)
+  const { op, budget } = sorting
+  if (!isLineOp(op) || !isSmall(op, sorting, [], budget)) return
+  const line = lines.find(machine, op)
+  // It remembers a large value that is gone.
+  if (line !== undefined && !isSmall(op, line, [], budget)) line.giveUp()
+  lines.walked(machine, op, sorting)
 }
 
 /** Exactly what sorting the walk's keys would give. Null: that has to be done. */
@@ -54,7 +59,10 @@ export function* readLine(view: View, walk: Walk, op: RangeOp, budget: number): 
   if (state === null) return null
   const own = new Map(walk.puts.map(kv => [toKeyString(kv.key), kv]))
   for (const [key, kv] of own) state.corrections.set(key, kv[op.target])
-  const places = select(state.places, state.corrections, selectionOf(op))
+  const places = state.places.select(state.corrections, selectionOf(op))
+  // Each older version takes a fetch, as does each page of a walk.
+  const older = places.filter(({ key }) => state.corrections.has(key) && !own.has(key))
+  if (older.length > 2 + state.count / LIMITS.pageRowsMax) return null
   const pairs = yield* pairsAt(view, moment.revision, line, places.slice(0, op.limit), own)
   if (pairs === null) return null
   const kvs = pairs.map(kv => shown(op, kv))
@@ -67,8 +75,13 @@ export function* readLine(view: View, walk: Walk, op: RangeOp, budget: number): 
  * A walk is refused if the pairs that it keeps exceed the budget at any time. A replica with a line must not answer where one
  * without would refuse. The pairs also have to fit one fetch.
  */
-function isSmall({ limit }: LineOp, line: Line, own: readonly KeyValue[], budget: number): boolean {
-  const largest = own.reduce((most, kv) => Math.max(most, chargeOf(kv)), line.largestPair + PAIR_CHARGE)
+function isSmall(
+  { limit }: LineOp,
+  { largestPair }: Line | Sorting,
+  own: readonly KeyValue[],
+  budget: number,
+): boolean {
+  const largest = own.reduce((most, kv) => Math.max(most, chargeOf(kv)), largestPair + PAIR_CHARGE)
   return limit * largest <= budget && (limit - 1) * largest <= LIMITS.pageBytesMax
 }
 

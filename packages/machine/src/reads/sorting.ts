@@ -15,11 +15,12 @@ export interface Sorting {
   charge: number
   count: number
   keyBytes: number
+  largestPair: number
 }
 
 export function createSorting(op: RangeOp, budget: number): Sorting {
   const best = createBest(orderOf(op), op.limit > 0 ? op.limit : Infinity)
-  return { op, budget, best, seen: 0, charge: 0, count: 0, keyBytes: 0 }
+  return { op, budget, best, seen: 0, charge: 0, count: 0, keyBytes: 0, largestPair: 0 }
 }
 
 export const isTooLarge = ({ charge, budget }: Sorting): boolean => charge > budget
@@ -32,6 +33,7 @@ export function sortPage(sorting: Sorting, page: readonly KeyValue[]): void {
   for (const kv of page) {
     if (isTooLarge(sorting)) return
     sorting.keyBytes += kv.key.length
+    sorting.largestPair = Math.max(sorting.largestPair, kv.key.length + kv.value.length)
     if (!matches(op, kv)) continue
     if (cutFirst && sorting.seen > op.limit) continue
     sorting.seen++
