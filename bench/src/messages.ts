@@ -36,6 +36,8 @@ export const putRequest = (key: Uint8Array, value: Uint8Array): Buffer =>
 export const leasedPutRequest = (key: Uint8Array, lease: bigint): Buffer =>
   Buffer.concat([bytesField(1, key), varintField(3, lease)])
 
+export const withLease = (put: Buffer, lease: bigint): Buffer => Buffer.concat([put, varintField(3, lease)])
+
 /** The server chooses the id. */
 export const grantRequest = (ttl: number): Buffer => varintField(1, ttl)
 

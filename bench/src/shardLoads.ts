@@ -1,4 +1,4 @@
-import { fencedRequest, METHOD, putManyRequest, putRequest, rangeRequest } from './messages.js'
+import { fencedRequest, METHOD, putManyRequest, putRequest, rangeRequest, withLease } from './messages.js'
 import { keyOf, patchDigits, randomIndexes, valueBytes, type KeySpace, type Requests } from './requests.js'
 
 /** Where the keys of one shard are, in a cluster that shardedServer.ts began. */
@@ -15,9 +15,10 @@ interface Template {
 }
 
 /** Puts, each in one of the shards. */
-export function shardPuts(spaces: readonly KeySpace[], seed: number): Requests {
+export function shardPuts(spaces: readonly KeySpace[], seed: number, lease?: bigint): Requests {
   const templates = spaces.map(space => {
-    const message = putRequest(keyOf(space, 0), valueBytes(space.valueBytes, seed))
+    const put = putRequest(keyOf(space, 0), valueBytes(space.valueBytes, seed))
+    const message = lease === undefined ? put : withLease(put, lease)
     return { message, digitsAt: [digitsIn(message, space)] }
   })
   return randomRequests(METHOD.put, spaces[0]!.keys, templates, seed)

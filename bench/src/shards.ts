@@ -6,6 +6,7 @@ import { fill } from './fill.js'
 import type { Http2Connection } from './http2/connection.js'
 import { closedLoop } from './load.js'
 import { machineLine, versionOf } from './machine.js'
+import { grantRequest, METHOD, readLease } from './messages.js'
 import { cpuSeconds } from './processes.js'
 import type { Requests } from './requests.js'
 import { fencedPuts, pairTransactions, shardPuts, shardReads, spaceOfShard } from './shardLoads.js'
@@ -26,6 +27,7 @@ const READ_KEYS = 4_000
 const PUTS_BESIDE_READS = 8
 const VALUE_BYTES = 256
 const CONNECTIONS = 2
+const LEASE_SECONDS = 86_400
 /** The puts whose history is compacted. */
 const HISTORY_MS = 5_000
 const HISTORY_IN_FLIGHT = 256
@@ -41,7 +43,7 @@ const USAGE = `npm run bench:shards -- [options]
 interface Load {
   readonly title: string
   readonly side: 'dense' | 'sharded'
-  readonly requests: (seed: number) => Requests
+  readonly requests: (seed: number, lease: bigint) => Requests
   /** Puts go on meanwhile. They are not counted, but their CPU time is. */
   readonly besidePuts?: boolean
 }
@@ -61,6 +63,10 @@ function readLoads(title: string, besidePuts: boolean): Load[] {
     { title: `${title}, ${SHARDS} shards`, side: 'sharded', requests, besidePuts },
   ]
 }
+
+/** Outside the first shard, and to keys of their own. */
+const leasedPuts: Load['requests'] = (seed, lease) =>
+  shardPuts([{ ...space(1), prefix: `${space(1).prefix}leased/` }], seed, lease)
 
 const LOADS: readonly Load[] = [
   { title: 'put, one shard, no oracle', side: 'dense', requests: seed => shardPuts(first(SHARDS), seed) },
@@ -98,6 +104,8 @@ const LOADS: readonly Load[] = [
     side: 'sharded',
     requests: seed => fencedPuts(`${space(0).prefix}lock`, space(1), seed),
   },
+  { title: 'put with a lease, one shard, no oracle', side: 'dense', requests: leasedPuts },
+  { title: `put with a lease, 1 of ${SHARDS} shards`, side: 'sharded', requests: leasedPuts },
   ...readLoads('read', false),
   ...readLoads(`read beside ${PUTS_BESIDE_READS} puts`, true),
 ]
@@ -146,6 +154,7 @@ function readSettings(): Settings | null {
 interface Side {
   readonly cluster: Cluster
   readonly connections: readonly Http2Connection[]
+  readonly lease: bigint
 }
 
 async function startSide(clusters: Clusters, settings: Settings, shards: number): Promise<Side> {
@@ -155,11 +164,12 @@ async function startSide(clusters: Clusters, settings: Settings, shards: number)
   for (let i = 0; i < CONNECTIONS * cluster.size; i++)
     connections.push(await cluster.connect(i % cluster.size))
   for (const each of READ_SPACES) await fill(connections[0]!, each)
-  return { cluster, connections }
+  const lease = readLease(await connections[0]!.call(METHOD.leaseGrant, grantRequest(LEASE_SECONDS)))
+  return { cluster, connections, lease }
 }
 
 async function measure(
-  { cluster, connections }: Side,
+  { cluster, connections, lease }: Side,
   load: Load,
   seed: number,
   inFlight: number,
@@ -168,7 +178,7 @@ async function measure(
   const total = (): number => cluster.pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0)
   let before = 0
   let used = 0
-  const plan = { warmupMs, measureMs, requests: load.requests(seed), connections }
+  const plan = { warmupMs, measureMs, requests: load.requests(seed, lease), connections }
   const puts = { ...plan, requests: shardPuts(READ_SPACES, seed + 1) }
   const [result] = await Promise.all([
     closedLoop(plan, inFlight, { begin: () => (before = total()), end: () => (used = total() - before) }),

@@ -9,6 +9,8 @@ export interface Crowd {
   readonly size: number
   /** With default options. */
   readonly client: (participant: number) => KvorumClient
+  /** Without a session, like etcd's clients. */
+  readonly plainClient: (participant: number) => KvorumClient
   /** Does not retry. */
   readonly connection: (participant: number) => Http2Connection
   readonly close: () => Promise<unknown>
@@ -26,12 +28,14 @@ export const each = <Value>(count: number, make: (at: number) => Value): Value[]
 export async function gather(cluster: Cluster, size: number): Promise<Crowd> {
   const endpoints = each(cluster.size, member => `http://${HOST}:${cluster.port(member)}`)
   const clients = await Promise.all(each(CONNECTIONS, () => connect({ endpoints })))
+  const plain = await Promise.all(each(CONNECTIONS, () => connect({ endpoints, exactlyOnce: false })))
   const connections = await Promise.all(each(CONNECTIONS, at => cluster.connect(at % cluster.size)))
   return {
     cluster,
     size,
     client: participant => clients[participant % CONNECTIONS]!,
+    plainClient: participant => plain[participant % CONNECTIONS]!,
     connection: participant => connections[participant % CONNECTIONS]!,
-    close: () => Promise.all([...clients, ...connections].map(async client => client.close())),
+    close: () => Promise.all([...clients, ...plain, ...connections].map(async client => client.close())),
   }
 }

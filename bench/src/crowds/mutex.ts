@@ -8,8 +8,11 @@ const PATIENT = { timeoutMs: PATIENCE_MS }
 
 const keyOf = ({ id }: Lease): string => `${LINE.prefix}${id.toString(16)}`
 
-const leasesOf = ({ client, size }: Crowd): Promise<Lease[]> =>
-  Promise.all(each(size, at => client(at).lease(600)))
+/** A cluster with shards raises its level after its first put with a lease, so one comes first. */
+async function leasesOf({ plainClient, size }: Crowd): Promise<Lease[]> {
+  await plainClient(0).put('first', '', { lease: await plainClient(0).lease(600) })
+  return Promise.all(each(size, at => plainClient(at).lease(600)))
+}
 
 /** Joins the line and finds the holder, in one transaction. Returns its revision. */
 async function join(db: KvorumClient, lease: Lease): Promise<number> {
@@ -36,13 +39,13 @@ async function reachFront(db: KvorumClient, joined: number): Promise<void> {
 
 export const mutexJoins: Load = async crowd => {
   const leases = await leasesOf(crowd)
-  return at => join(crowd.client(at), leases[at]!)
+  return at => join(crowd.plainClient(at), leases[at]!)
 }
 
 export const mutex: Load = async crowd => {
   const leases = await leasesOf(crowd)
   return async at => {
-    const [db, lease] = [crowd.client(at), leases[at]!]
+    const [db, lease] = [crowd.plainClient(at), leases[at]!]
     await reachFront(db, await join(db, lease))
     await db.get(keyOf(lease))
     await db.delete(keyOf(lease))

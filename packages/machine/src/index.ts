@@ -73,7 +73,7 @@ export { hasDuplicateKey } from './transactions/duplicateKey.js'
 export { ownsCommand, ownsOp } from './transactions/ownership.js'
 export { readTxn } from './transactions/readTxn.js'
 export { chooseBranches, judgeOp, refusalOf } from './transactions/transactionJudgement.js'
-export { joinAnswers, plainAnswers, readPart } from './transactions/transactionPart.js'
+export { joinAnswers, plainAnswers, planBranches, readPart } from './transactions/transactionPart.js'
 
 export {
   type Applied,
@@ -132,3 +132,4 @@ export { beginWalk, isWalked, plainWalk, type ShardWalk, walkOn } from './replic
 export { storedGroups } from './replica/storedGroups.js'
 export { expectWholeHistory } from './replica/wholeHistory.js'
 export { applyAbsorb, applyRefused, applyWiden, leasesToWiden } from './apply/merge.js'
+export { leavesOf } from './transactions/txn.js'

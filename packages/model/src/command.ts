@@ -13,7 +13,8 @@ import {
 } from './ids.js'
 import { readKeptReply, writeKeptReply, type KeptReply } from './keptReply.js'
 import { kindTable, levelFinder, NEXT_LEVEL, type Level } from './level.js'
-import type { Compare, CompareResult, Op, SortOrder, SortTarget } from './ops.js'
+import { OPS, readOp, writeOp } from './opCodec.js'
+import type { Op } from './ops.js'
 import type { KeyRange } from './range.js'
 import { readRange, writeRange } from './rangeCodec.js'
 import {
@@ -36,8 +37,8 @@ import { readMergeCommand, writeMergeCommand, type MergeCommand } from './mergeC
  * a kind or a flag it does not know throws: an unknown command stops a replica and is never skipped.
  */
 export type ShardCommand =
-  /** A put, a delete or a transaction. */
-  | { readonly kind: 'write'; readonly op: Op }
+  /** A put, a delete or a transaction. `borrowed`: its leader vouches that the leases exist, though this is not their home. */
+  | { readonly kind: 'write'; readonly op: Op; readonly borrowed?: true }
   | { readonly kind: 'compact'; readonly revision: Revision }
   /** `ttl` in seconds, already raised to the minimum; the id is chosen before the log, so that replicas agree. */
   | { readonly kind: 'leaseGrant'; readonly id: LeaseId; readonly ttl: number }
@@ -142,6 +143,7 @@ const KINDS = {
   endDense: 7,
   sessionOpenLendable: 8,
   authFence: 10,
+  writeBorrowed: 11,
   guard: 20,
   reclaim: 21,
   recount: 22,
@@ -168,6 +170,7 @@ export const COMMAND_KINDS = kindTable(KINDS, {
   endDense: 1,
   sessionOpenLendable: 4,
   authFence: 1,
+  writeBorrowed: 10,
   guard: 1,
   reclaim: 1,
   recount: 8,
@@ -188,21 +191,6 @@ const levelOfKind = levelFinder(COMMAND_KINDS)
 /** The least level that knows the command, by its first bytes; null: a later release made it. */
 export const commandLevel = (bytes: Uint8Array): Level | null =>
   bytes[0] === COMMAND_FORMAT ? levelOfKind(bytes[1] ?? 0) : null
-
-const OPS = { put: 1, delete: 2, range: 3, txn: 4 } as const
-export const OP_KINDS = kindTable(OPS, {
-  put: 1,
-  delete: 1,
-  range: 1,
-  txn: 1,
-})
-const ORDERS: readonly SortOrder[] = ['none', 'ascend', 'descend']
-const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value']
-const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease']
-const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'notEqual']
-
-/** Deeper transactions are refused at the edge; here the bound keeps hostile bytes from exhausting the stack. */
-export const TXN_DEPTH_MAX = 64
 
 export function encodeShardCommand(command: ShardCommand, header: CommandHeader = NO_HEADER): Uint8Array {
   const out = new ByteWriter()
@@ -273,6 +261,7 @@ function kindOf(command: ShardCommand): number {
   if (command.kind === 'decide' && command.answer !== undefined) return KINDS.decideWithAnswer
   if (command.kind === 'sessionOpen' && command.lendable === true) return KINDS.sessionOpenLendable
   if (command.kind === 'prepare' && command.shared === true) return KINDS.prepareShared
+  if (command.kind === 'write' && command.borrowed === true) return KINDS.writeBorrowed
   return KINDS[command.kind]
 }
 
@@ -314,7 +303,10 @@ export const isPrepare = (bytes: Uint8Array): boolean =>
 
 /** Whether the command may change or gain keys, and so needs a revision. Looks at no more than it must. */
 export const takesRevision = (bytes: Uint8Array): boolean =>
-  bytes[1] === KINDS.write || bytes[1] === KINDS.leaseRevoke || bytes[1] === KINDS.absorb
+  bytes[1] === KINDS.write ||
+  bytes[1] === KINDS.writeBorrowed ||
+  bytes[1] === KINDS.leaseRevoke ||
+  bytes[1] === KINDS.absorb
 
 /** Whether the command's header says which write of a session it is. */
 export const isOfSession = (bytes: Uint8Array): boolean => ((bytes[2] ?? 0) & FLAG_SESSION) !== 0
@@ -354,6 +346,9 @@ export function prepareAbove(bytes: Uint8Array, after: Revision, shared = false)
     .raw(bytes.subarray(bytes.length - input.remaining))
     .finish()
 }
+
+export const withBorrowedLeases = (write: Uint8Array): Uint8Array =>
+  new ByteWriter(write.length).u8(COMMAND_FORMAT).u8(KINDS.writeBorrowed).raw(write.subarray(2)).finish()
 
 /** The same command behind another header. */
 export function withHeader(bytes: Uint8Array, header: CommandHeader): Uint8Array {
@@ -406,6 +401,8 @@ function readBody(kind: number, input: ByteReader): ShardCommand {
   switch (kind) {
     case KINDS.write:
       return { kind: 'write', op: readOp(input, 0) }
+    case KINDS.writeBorrowed:
+      return { kind: 'write', op: readOp(input, 0), borrowed: true }
     case KINDS.compact:
       return { kind: 'compact', revision: input.varint() }
     case KINDS.leaseGrant:
@@ -464,125 +461,4 @@ function readBody(kind: number, input: ByteReader): ShardCommand {
     default:
       throw new MalformedError(`command kind ${kind} is not known`)
   }
-}
-
-/** Also used by the peer protocol, for queries that travel to another node. */
-export function writeOp(out: ByteWriter, op: Op): void {
-  out.u8(OPS[op.kind])
-  switch (op.kind) {
-    case 'put':
-      out.bytes(op.key).bytes(op.value).u64(op.lease)
-      out.bool(op.prevKv).bool(op.ignoreValue).bool(op.ignoreLease)
-      return
-    case 'delete':
-      writeRange(out, op.range)
-      out.bool(op.prevKv)
-      return
-    case 'range':
-      writeRange(out, op.range)
-      out.varint(op.limit).varint(op.revision)
-      out.u8(ORDERS.indexOf(op.order)).u8(SORT_TARGETS.indexOf(op.target))
-      out.bool(op.keysOnly).bool(op.countOnly)
-      out.signed(op.minMod).signed(op.maxMod).signed(op.minCreate).signed(op.maxCreate)
-      return
-    case 'txn':
-      out.varint(op.compares.length)
-      for (const compare of op.compares) writeCompare(out, compare)
-      for (const branch of [op.success, op.failure]) {
-        out.varint(branch.length)
-        for (const nested of branch) writeOp(out, nested)
-      }
-      return
-    default:
-      unreachable(op)
-  }
-}
-
-export function encodeOp(op: Op): Uint8Array {
-  const out = new ByteWriter()
-  writeOp(out, op)
-  return out.finish()
-}
-
-export function readOp(input: ByteReader, depth: number): Op {
-  if (depth > TXN_DEPTH_MAX) throw new MalformedError('transaction nested too deeply')
-  const kind = input.u8()
-  switch (kind) {
-    case OPS.put:
-      return {
-        kind: 'put',
-        key: input.bytes(),
-        value: input.bytes(),
-        lease: leaseId(input.u64()),
-        prevKv: input.bool(),
-        ignoreValue: input.bool(),
-        ignoreLease: input.bool(),
-      }
-    case OPS.delete:
-      return { kind: 'delete', range: readRange(input), prevKv: input.bool() }
-    case OPS.range:
-      return {
-        kind: 'range',
-        range: readRange(input),
-        limit: input.varint(),
-        revision: input.varint(),
-        order: pick(ORDERS, input.u8(), 'sort order'),
-        target: pick(SORT_TARGETS, input.u8(), 'sort target'),
-        keysOnly: input.bool(),
-        countOnly: input.bool(),
-        minMod: input.signed(),
-        maxMod: input.signed(),
-        minCreate: input.signed(),
-        maxCreate: input.signed(),
-      }
-    case OPS.txn:
-      return readTxn(input, depth)
-    default:
-      throw new MalformedError(`operation kind ${kind} is not known`)
-  }
-}
-
-function readTxn(input: ByteReader, depth: number): Op {
-  const readNested = (): Op => readOp(input, depth + 1)
-  return {
-    kind: 'txn',
-    compares: readMany(input, readCompare),
-    success: readMany(input, readNested),
-    failure: readMany(input, readNested),
-  }
-}
-
-function writeCompare(out: ByteWriter, compare: Compare): void {
-  writeRange(out, compare.range)
-  out.u8(COMPARE_RESULTS.indexOf(compare.result)).u8(COMPARE_TARGETS.indexOf(compare.target))
-  switch (compare.target) {
-    case 'value':
-      out.bytes(compare.operand)
-      return
-    case 'lease':
-      out.u64(compare.operand)
-      return
-    default:
-      out.signed(compare.operand)
-  }
-}
-
-function readCompare(input: ByteReader): Compare {
-  const range = readRange(input)
-  const result = pick(COMPARE_RESULTS, input.u8(), 'compare result')
-  const target = pick(COMPARE_TARGETS, input.u8(), 'compare target')
-  switch (target) {
-    case 'value':
-      return { range, result, target, operand: input.bytes() }
-    case 'lease':
-      return { range, result, target, operand: leaseId(input.u64()) }
-    default:
-      return { range, result, target, operand: input.signed() }
-  }
-}
-
-function pick<Item>(table: readonly Item[], number: number, what: string): Item {
-  const item = table[number]
-  if (item === undefined) throw new MalformedError(`${what} ${number} is not known`)
-  return item
 }

@@ -13,6 +13,7 @@
  * | 7     | shards are merged                                                                                         |
  * | 8     | the estimated size of a shard that was split is corrected                                                 |
  * | 9     | transactions share the locks of keys that they only read                                                  |
+ * | 10    | shards borrow leases from their home                                                                      |
  *
  * A message that only one peer reads may be of any level that this peer has said (`Peer.level`). Whatever is kept, or
  * goes on to others, has to wait until all members know it (node/src/members/levels.ts). So every kind has its level beside its
@@ -22,7 +23,7 @@ export type Level = number
 
 export const FIRST_LEVEL: Level = 1
 /** Of this release. */
-export const LEVEL: Level = 9
+export const LEVEL: Level = 10
 /** Of a release that there is not yet; in tests, members that have it stand for one. */
 export const NEXT_LEVEL: Level = LEVEL + 1
 

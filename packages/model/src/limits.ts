@@ -228,6 +228,9 @@ export const LIMITS = {
   earlyGroupsMax: 64,
   /** Transactions over several shards that one node coordinates at a time. */
   transactionsMax: 1_024,
+  /** Leases that the leaders on a node remember as borrowed, and those that they are borrowing at a time. */
+  borrowedLeasesMax: 65_536,
+  leaseRequestsMax: 128,
   /** Those that wait there for one hot key, and for shards that are down. More would crowd out the node's other requests. */
   transactionsWaitingMax: 1_024,
   /** What one shard has prepared: all of it is one row, written with every prepare and end. */

@@ -17,7 +17,7 @@ import {
   type Revision,
   type SessionId,
 } from './ids.js'
-import { TXN_DEPTH_MAX } from './command.js'
+import { TXN_DEPTH_MAX } from './opCodec.js'
 import type { KeyValue, OpReply } from './ops.js'
 import type { StoreRow } from './store.js'
 import {

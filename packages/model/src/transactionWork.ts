@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter, MalformedError, readMany } from './codec.js'
-import { readOp, readSessionTag, writeOp, type SessionTag } from './command.js'
+import { readSessionTag, type SessionTag } from './command.js'
+import { readOp, writeOp } from './opCodec.js'
 import { leaseId, NO_LEASE, sessionId, type LeaseId, type SessionId } from './ids.js'
 import { isPoint, rangeContains, type KeyRange } from './range.js'
 import { readRange, writeRange } from './rangeCodec.js'
@@ -37,7 +38,8 @@ export interface RevokeWork {
 /** The shards with keys of `range` know the session from then on, and its home knows that they do. */
 export interface LendWork {
   readonly kind: 'lend'
-  readonly session: SessionId
+  /** Null: only the lease is lent. */
+  readonly session: SessionId | null
   /** The session's: both end together, in all shards. */
   readonly lease: LeaseId
   readonly range: KeyRange
@@ -54,8 +56,15 @@ export interface SessionWrite {
 export const isOperation = (work: TransactionWork): work is OperationWork =>
   work.kind === 'op' || work.kind === 'attach'
 
-const WORKS = { op: 1, attach: 2, revoke: 3, session: 4, lend: 5 } as const
-export const WORK_KINDS = kindTable(WORKS, { op: 1, attach: 1, revoke: 1, session: 1, lend: 4 })
+const WORKS = { op: 1, attach: 2, revoke: 3, session: 4, lend: 5, lendLease: 6 } as const
+export const WORK_KINDS = kindTable(WORKS, {
+  op: 1,
+  attach: 1,
+  revoke: 1,
+  session: 1,
+  lend: 4,
+  lendLease: 10,
+})
 
 /** Which leases a transaction holds while it is prepared: those who attach do it together, who ends one does it alone. */
 export interface LeaseLocks {
@@ -74,7 +83,7 @@ export function leaseLocksOf(work: Uint8Array): LeaseLocks {
   const session = first === WORKS.session ? readSessionWrite(input) : null
   const own = session === null || session.lease === NO_LEASE ? [] : [session.lease]
   const kind = session === null ? first : input.u8()
-  if (kind === WORKS.revoke || kind === WORKS.lend)
+  if (kind === WORKS.revoke || kind === WORKS.lend || kind === WORKS.lendLease)
     return { leases: [leaseId(input.u64())], ends: kind === WORKS.revoke }
   const attached = kind === WORKS.attach ? readMany(input, () => leaseId(input.u64())) : []
   return { leases: [...own, ...attached], ends: false }
@@ -106,7 +115,7 @@ const readSessionWrite = (input: ByteReader): SessionWrite => ({
 export function encodeWork(work: TransactionWork): Uint8Array {
   const out = new ByteWriter()
   if (isOperation(work) && work.session !== undefined) writeSessionWrite(out.u8(WORKS.session), work.session)
-  out.u8(WORKS[work.kind])
+  out.u8(work.kind === 'lend' && work.session === null ? WORKS.lendLease : WORKS[work.kind])
   switch (work.kind) {
     case 'op':
       break
@@ -119,7 +128,9 @@ export function encodeWork(work: TransactionWork): Uint8Array {
       writeRanges(out.u64(work.lease), work.ranges)
       return out.finish()
     case 'lend':
-      writeRange(out.u64(work.lease).u64(work.session), work.range)
+      out.u64(work.lease)
+      if (work.session !== null) out.u64(work.session)
+      writeRange(out, work.range)
       return out.finish()
   }
   writeOp(out, work.op)
@@ -158,6 +169,8 @@ function readWork(kind: number, input: ByteReader): TransactionWork {
       const lease = leaseId(input.u64())
       return { kind: 'revoke', lease, ranges: readMany(input, () => readRange(input)) }
     }
+    case WORKS.lendLease:
+      return { kind: 'lend', lease: leaseId(input.u64()), session: null, range: readRange(input) }
     case WORKS.lend: {
       const lease = leaseId(input.u64())
       return { kind: 'lend', lease, session: sessionId(input.u64()), range: readRange(input) }

@@ -1,4 +1,4 @@
-import { splitsShard, stamped, takesRevision, type Index } from '@kvorum/model'
+import { splitsShard, stamped, takesRevision, withBorrowedLeases, type Index } from '@kvorum/model'
 import { hasReady, propose, takeReady, type Ready } from '@kvorum/raft'
 import { armGroup } from './arming.js'
 import { failCall, type Call } from './calls/calls.js'
@@ -24,6 +24,7 @@ import { driveOracle } from './revisions/oracle.js'
 import { isFrozen } from './state/groupMachine.js'
 import { nodeOfReplica } from './state/membership.js'
 import { note, type Group, type Turn } from './state/state.js'
+import { lacksLeases } from './transactions/leasedWrites.js'
 import { diesBehindWaiting, lockWaitsOver, mayBeProposed, waitForLocks } from './transactions/lockOrder.js'
 import { prepareForLog } from './transactions/proposing.js'
 import { NO_WAITING_WRITES, waitingWrites } from './transactions/waitingWrites.js'
@@ -97,6 +98,10 @@ function proposeCalls(turn: Turn, group: Group): void {
   const items: { kind: 'normal'; data: Uint8Array }[] = []
   let splits = 0
   for (const call of takeProposing(turn, group)) {
+    if (lacksLeases(turn.state, group, call)) {
+      placeAgain(turn, group, call)
+      continue
+    }
     const data = entryOf(turn, group, call)
     if (!mayBeInLog(turn.state, group.id, data)) {
       refuseUnknown(turn, group, call)
@@ -158,13 +163,20 @@ function turnAway(turn: Turn, group: Group, call: Call): void {
   callMoved(turn, group, call)
 }
 
+/** A lease began to end while the write waited for its revision. */
+function placeAgain(turn: Turn, group: Group, call: Call): void {
+  stampUnused(group, call)
+  turn.routing.push(call)
+}
+
 function entryOf({ state }: Turn, group: Group, call: Call): Uint8Array {
   const { request } = call
   if (request.kind === 'transaction') return prepareForLog(state, group, request.command)
   const command = commandOf(request, request.kind === 'sessionOpen' && mayLend(state))
   // A shard's last revision says nothing of the others: this one is known to be handed out.
   if (request.kind === 'compact' && request.resolved === true) return stamped(command, request.revision)
-  return call.stamp === null ? command : stamped(command, call.stamp)
+  const vouched = call.borrows.length === 0 ? command : withBorrowedLeases(command)
+  return call.stamp === null ? vouched : stamped(vouched, call.stamp)
 }
 
 /** A member that met it in its log would have to stop. */

@@ -13,7 +13,6 @@ import {
   LENT_SESSIONS,
   LIMITS,
   ok,
-  type Op,
   passesFence,
   type PlacedEvents,
   refuse,
@@ -258,7 +257,7 @@ function* carryOut(
   if (refusal !== null) return { error: refusal }
   switch (command.kind) {
     case 'write':
-      return yield* applyWrite(entry, view, command.op, at.stamp ?? null)
+      return yield* applyWrite(entry, view, command, at.stamp ?? null)
     case 'compact':
       return applyCompact(entry.machine, command.revision, at.stamp ?? 0)
     case 'leaseGrant':
@@ -296,7 +295,12 @@ function* carryOut(
   }
 }
 
-function* applyWrite(entry: EntryWrites, view: View, op: Op, stamp: Revision | null): Step<EntryOutcome> {
+function* applyWrite(
+  entry: EntryWrites,
+  view: View,
+  { op, borrowed }: Extract<ShardCommand, { kind: 'write' }>,
+  stamp: Revision | null,
+): Step<EntryOutcome> {
   const { machine } = entry
   // The edge has checked that; two changes of a key at one revision would overwrite each other's rows.
   if (op.kind === 'txn' && hasDuplicateKey(op)) return refuse('duplicateKey')
@@ -304,7 +308,7 @@ function* applyWrite(entry: EntryWrites, view: View, op: Op, stamp: Revision | n
   const source = { view, revision: entry.revision - 1, compactRevision: machine.compactRevision, own: null }
   const plan = yield* planOp(source, op)
   const run = openRun(source, plan, entry, machine.responseBytesMax)
-  const error = yield* checkPlan(run, put => machine.leases.has(put.lease))
+  const error = yield* checkPlan(run, put => borrowed === true || machine.leases.has(put.lease))
   if (error !== null) return { error }
   const reply = yield* runPlan(run, plan)
   if (!reply.ok) return { error: reply.error }

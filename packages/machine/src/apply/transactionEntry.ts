@@ -132,10 +132,10 @@ function* workPart(
   { work, branches }: Extract<TransactionTask, { kind: 'carryOut' }>,
 ): Step<(() => void) | null> {
   if (work.kind === 'revoke') return yield* endLease(entry, view, work.lease)
-  if (work.kind === 'lend')
-    return isHome(entry.machine)
-      ? attachElsewhere(entry, [work.lease], [work.range])
-      : openSession(entry, work.session, work.lease)
+  if (work.kind === 'lend') {
+    if (isHome(entry.machine)) return attachElsewhere(entry, [work.lease], [work.range])
+    return work.session === null ? null : openSession(entry, work.session, work.lease)
+  }
   yield* writePart(entry, view, work.op, branches)
   if (work.kind === 'op' || !isHome(entry.machine)) return null
   return attachElsewhere(entry, work.leases, work.ranges)

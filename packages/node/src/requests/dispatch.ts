@@ -51,6 +51,7 @@ import type { Input } from '../state/types.js'
 import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
 import { askHome, mustAskHome } from '../transactions/homeAnswers.js'
+import { involveHome, lacksLeases, leasesToBorrow } from '../transactions/leasedWrites.js'
 import { borrowSession, lacksSession, LENDS_FROM_LEVEL, lendSession } from '../transactions/lending.js'
 import { isOfSeveralShards } from '../transactions/shares.js'
 import { queueFollow } from '../watch/follows.js'
@@ -435,6 +436,8 @@ function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
     askHome(turn, group, call)
     return
   }
+  call.borrows = leasesToBorrow(group, call)
+  if (lacksLeases(turn.state, group, call)) return involveHome(turn, group, call)
   const guarded = refusedByGuard(group, call, turn.state.options.limits)
   if (guarded !== null) {
     refuseWrite(turn, group, call, { ok: false, error: guarded })

@@ -86,6 +86,9 @@ function tryOnce(turn: Turn, work: ClientTransaction): void {
     return
   }
   const shares = sharesOf(state, work)
+  // The shard has been merged into the home, and has nothing to borrow.
+  if (shares === 'later' && task.kind === 'lend' && task.session === null)
+    return failCall(turn, call, 'staleRoute')
   if (shares === 'later') {
     after(turn, RETRY_MS, later => {
       tryOnce(later, work)

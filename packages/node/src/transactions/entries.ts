@@ -196,7 +196,9 @@ function judge(
   if (work.kind === 'revoke') return judgeRevoke(shard, prepare, work)
   // It has grown by a merge: the home would not learn all the keys that the session is lent to.
   if (rangesOverlap(work.range, shard.range) && !rangeCovers(work.range, shard.range)) return 'moved'
-  return isHome(shard) && !shard.sessions.byId.has(work.session) ? 'sessionNotFound' : null
+  if (!isHome(shard)) return null
+  if (work.session === null) return shard.leases.has(work.lease) ? null : 'leaseNotFound'
+  return shard.sessions.byId.has(work.session) ? null : 'sessionNotFound'
 }
 
 /**

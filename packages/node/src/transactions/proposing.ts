@@ -1,6 +1,7 @@
 import { decodeShardCommand, isPrepare, prepareAbove } from '@kvorum/model'
 import { commitProposed, prepareAfter } from '@kvorum/placement'
 import type { Group, NodeState } from '../state/state.js'
+import { noteEnd, notePrepare } from './borrowedLeases.js'
 import { endProposed } from './lockOrder.js'
 import { sharesLocks } from './sharedLocks.js'
 
@@ -11,9 +12,13 @@ import { sharesLocks } from './sharedLocks.js'
 export function prepareForLog(state: NodeState, group: Group, command: Uint8Array): Uint8Array {
   const { revisions } = group
   if (revisions === null) return command
-  if (isPrepare(command)) return prepareAbove(command, prepareAfter(revisions), sharesLocks(state))
+  if (isPrepare(command)) {
+    notePrepare(state, group, command)
+    return prepareAbove(command, prepareAfter(revisions), sharesLocks(state))
+  }
   const decoded = decodeShardCommand(command)
   if (decoded.kind !== 'decide' && decoded.kind !== 'end') return command
+  if (decoded.kind === 'end') noteEnd(state, group, decoded)
   endProposed(group, decoded.id)
   if (decoded.outcome.kind === 'commit') group.revisions = commitProposed(revisions, decoded.outcome.revision)
   return command

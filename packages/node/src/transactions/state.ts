@@ -1,3 +1,4 @@
+import { Queue } from '@kvorum/model'
 import type {
   GroupId,
   Judgement,
@@ -20,6 +21,8 @@ import type {
 import type { Coordinator, Footprint, ShardMap } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import type { Turn } from '../state/state.js'
+import type { BorrowedLeases } from './borrowedLeases.js'
+import type { LeaseRequests } from './leasedWrites.js'
 
 /** What this node does as a coordinator; all of it dies with the process (see orphans.ts). */
 export interface TransactionDuty {
@@ -35,6 +38,8 @@ export interface TransactionDuty {
   readonly silent: Map<GroupId, ClientTransaction[]>
   /** Writes that wait until their shard has the session, by both. */
   readonly borrowing: Map<string, Call[]>
+  readonly borrowedLeases: BorrowedLeases
+  readonly leaseRequests: LeaseRequests
   /** Writes to which their session's home has no answer, with the shape that their shard had then; see homeAnswers.ts. */
   readonly newToHome: WeakMap<Call, string>
   /** Requests for the keys of a lease, with the transactions that they wait for; see leases/timeToLive.ts. */
@@ -64,10 +69,10 @@ export type Task =
   | { readonly kind: 'op'; readonly op: Op; readonly session: SessionTag | null }
   /** The end of a lease, by this node as the leader of its home, in this term. */
   | { readonly kind: 'revoke'; readonly lease: LeaseId; readonly home: GroupId; readonly term: Term }
-  /** The shards with keys of `range` get to know a session. */
+  /** The shards with keys of `range` get to know a session, or (null) only a lease. */
   | {
       readonly kind: 'lend'
-      readonly session: SessionId
+      readonly session: SessionId | null
       readonly lease: LeaseId
       readonly home: GroupId
       readonly range: KeyRange
@@ -113,6 +118,8 @@ export const createTransactionDuty = (coordinator: Incarnation, first: number): 
   admitted: [],
   silent: new Map(),
   borrowing: new Map(),
+  borrowedLeases: new Map(),
+  leaseRequests: { waiting: new Queue(), running: 0, asked: new WeakSet() },
   newToHome: new WeakMap(),
   awaitedLocks: new WeakMap(),
   waiting: [],

@@ -1,6 +1,7 @@
 import {
   type BootIdentity,
   type Entry,
+  groupId,
   type GroupId,
   type Index,
   META_GROUP,
@@ -26,7 +27,7 @@ import { checkClaims } from '../invariants/claims.js'
 import { Failure } from '../invariants/failure.js'
 import { InvariantSet } from '../invariants/invariantSet.js'
 import { AgedReads } from '../invariants/agedReads.js'
-import { LeaseIntervals } from '../invariants/leases.js'
+import { checkBorrowed, LeaseIntervals } from '../invariants/leases.js'
 import { configInForce, type ReplicaRecord } from '../invariants/ledger.js'
 import { LogShadow } from '../invariants/logShadow.js'
 import { Members, type MembersAt } from '../invariants/members.js'
@@ -453,6 +454,8 @@ export class Observer {
       this.leases.endedOverShards(ends, group === 1 ? { cause, time: this.#now() } : null, change)
       return
     }
+    if (command.kind === 'write' && command.borrowed === true)
+      checkBorrowed(this.truths.get(groupId(1)), change)
     if (command.kind === 'leaseGrant') this.leases.granted(command.id, command.ttl)
     else if (command.kind === 'leaseRevoke') {
       const cause = this.revokesAsked.has(command.id) ? 'revoked' : 'expired'

@@ -1,5 +1,6 @@
 import { toKeyString, type LeaseId, type Revision, type RevisionEvents } from '@kvorum/model'
 import { SECOND, type Micros } from '../determinism/schedule.js'
+import type { GroundTruth } from '../truths/groundTruth.js'
 import { check } from './violation.js'
 
 interface Lease {
@@ -153,4 +154,11 @@ export class LeaseIntervals {
       liveUntil,
     }))
   }
+}
+
+/** I38 for a write that did not involve the home: the lease exists there, and its end will reach the key. */
+export function checkBorrowed(home: GroundTruth, change: RevisionEvents | null): void {
+  for (const { kind, kv } of change?.events ?? [])
+    if (kind === 'put' && kv.lease !== 0n)
+      check(home.lists(kv.lease, kv.key), 'I38', () => ({ lease: kv.lease, revision: kv.mod, listed: false }))
 }

@@ -4,6 +4,7 @@ import { CALM_LINK } from '../network/faults.js'
 import { withFewReplicas } from './fewReplicas.js'
 import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
+import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
 import { withSharedStreams } from './sharedStreams.js'
 import { withTightMemory } from './tightMemory.js'
@@ -331,6 +332,16 @@ export function applyProfile(
       return sharded(withLaggards, ['shards'])
     case 'lines':
       return sharded(withLines, ['swarm', 'busy', 'moves', 'merges', 'shardDisks'])
+    case 'leasedWrites':
+      return sharded(withLeasedWrites, [
+        'shards',
+        'moves',
+        'merges',
+        'merges',
+        'busy',
+        'shardUpgrades',
+        'handovers',
+      ])
     case 'fences':
       return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
     case 'sharedStreams':
@@ -549,4 +560,5 @@ export const PROFILES = [
   'sharedStreams',
   'tightMemory',
   'lines',
+  'leasedWrites',
 ] as const

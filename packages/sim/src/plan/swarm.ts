@@ -168,6 +168,8 @@ export interface WorkloadOptions {
   readonly fences?: boolean
   /** Most requests are those of clients that wait for a lock. */
   readonly lines?: boolean
+  /** Most requests attach keys to the newest leases. */
+  readonly leasedWrites?: boolean
   /** How many clients keep several watches on one stream. */
   readonly sharedStreams?: number
   /** At every member one client for each kind of request measures how long it goes without an answer. */

@@ -205,6 +205,11 @@ export class GroundTruth {
     return true
   }
 
+  /** Of the home: whether the end of the lease would reach this key. */
+  lists(lease: LeaseId, key: Uint8Array): boolean {
+    return this.#elsewhere.lists(lease, key)
+  }
+
   #openSession(lease: LeaseId, index: Index, lendable: boolean): boolean {
     return this.leases.has(lease) && this.#sessions.open(lease, index, lendable)
   }
@@ -280,7 +285,7 @@ export class GroundTruth {
       sessions: this.#sessions,
       ...objections,
     })
-    if (outcome.work?.kind === 'lend' && this.range?.start.length !== 0)
+    if (outcome.work?.kind === 'lend' && outcome.work.session !== null && this.range?.start.length !== 0)
       this.#sessions.borrow(outcome.work.session, outcome.work.lease)
     const ends = this.#elsewhere.carriedOut(outcome)
     const deed = { command, refused: false, change: outcome.change, shared: true }
@@ -294,7 +299,13 @@ export class GroundTruth {
     const effect = evaluate(truth.view(revision - 1), op, revision)
     if (effect === null) return null
     const { events } = effect
-    if (events.some(({ kind, kv }) => kind === 'put' && kv.lease !== 0n && !leases.has(kv.lease))) return null
+    // That a borrowed lease exists is checked against the log of its home (I38).
+    const isBorrowed = command.kind === 'write' && command.borrowed === true
+    if (
+      !isBorrowed &&
+      events.some(({ kind, kv }) => kind === 'put' && kv.lease !== 0n && !leases.has(kv.lease))
+    )
+      return null
     return { command, refused: false, change: events.length === 0 ? null : { revision, events } }
   }
 }

@@ -1,5 +1,6 @@
 import {
   addRange,
+  rangeContains,
   rangeCovers,
   rangesFrom,
   rangesOverlap,
@@ -22,6 +23,14 @@ export class LeaseTruth {
   constructor(group: GroupId, leases: Map<LeaseId, number>) {
     this.#group = group
     this.#leases = leases
+  }
+
+  has(lease: LeaseId): boolean {
+    return this.#leases.has(lease)
+  }
+
+  lists(lease: LeaseId, key: Uint8Array): boolean {
+    return this.#elsewhere.get(lease)?.some(range => rangeContains(range, key)) === true
   }
 
   /** Then its end is no single entry. */

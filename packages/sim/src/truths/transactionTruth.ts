@@ -153,8 +153,10 @@ export class TransactionTruth {
           return NOTHING
         }
         const isHome = range.start.length === 0
-        if (work.kind === 'lend' && isHome && !sessions.has(work.session) && !hasEnded(known, prepare.id))
-          return NOTHING
+        const isGone =
+          work.kind === 'lend' &&
+          !(work.session === null ? leases.has(work.lease) : sessions.has(work.session))
+        if (isGone && isHome && !hasEnded(known, prepare.id)) return NOTHING
         const own = isOperation(work) ? writtenBy(prepare, work, sessions, isHome) : prepare
         if (own === null && !isKnown(known, prepare)) {
           if (!isOutdated) this.#state = known

@@ -21,6 +21,7 @@ import type { WorkloadKind } from '../plan/swarm.js'
 import { BankWorkload } from './bankWorkload.js'
 import { Client, SEND_AGAIN_AFTER_MAX, SENDINGS_MAX, type Outcome } from './client.js'
 import { fencedWrite } from './fencedWrites.js'
+import { leasedWrite } from './leasedWrites.js'
 import { lineRequest } from './lineRequests.js'
 import { keepAlive } from './keepAlive.js'
 import { del, get, modIs, put, range } from './requests.js'
@@ -90,6 +91,14 @@ export class Workload {
         this.#leases.at(-1)?.id ?? NO_LEASE,
       )
       this.#ask(client, areas[0]!, request, outcome => this.#done(client, outcome))
+      return
+    }
+    if (plan.swarm.workload.leasedWrites === true && this.#leases.length > 0 && random.chance(0.6)) {
+      const area = random.pick(areas)
+      const request = leasedWrite(random, area, this.#leases, this.#value(random))
+      this.#ask(client, request.kind === 'leaseRevoke' ? areas[0]! : area, request, outcome =>
+        this.#done(client, outcome),
+      )
       return
     }
     if (plan.swarm.workload.lines === true && random.chance(0.9)) {
