@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import { CLOSED, CLOSED_FAR, CLOSED_LEASES } from '#src/model/configurations.js'
 import { LARGE } from '#src/model/largeConfigurations.js'
 import { explore } from '#src/model/explore.js'
+import { tryCombination } from '#src/model/randomConfiguration.js'
 import { PatchedRules } from './patchedRules.js'
 import { revisionModel } from '#src/model/revisionModel.js'
 import { VARIANTS } from './variants.js'
@@ -18,7 +19,9 @@ const USAGE = `Usage: npm run model -- [--only WORDS] [--states-max N] [--small]
   --only WORDS     configurations and variants whose name contains this
   --states-max N   give up on a configuration after so many states (default 2000000)
   --small          without the large configurations
-  --traces         print the shortest way to the violation of every variant`
+  --traces         print the shortest way to the violation of every variant
+  --random N       instead: one random path through each of N random configurations
+  --from SEED      the first of these (default 1)`
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
@@ -27,14 +30,18 @@ async function main(): Promise<number> {
       'states-max': { type: 'string', default: '2000000' },
       small: { type: 'boolean', default: false },
       traces: { type: 'boolean', default: false },
+      random: { type: 'string', default: '0' },
+      from: { type: 'string', default: '1' },
       help: { type: 'boolean', default: false },
     },
   })
   const statesMax = Number(values['states-max'])
-  if (values.help || !Number.isSafeInteger(statesMax)) {
+  const [random, from] = [Number(values.random), Number(values.from)]
+  if (values.help || ![statesMax, random, from].every(Number.isSafeInteger)) {
     console.log(USAGE)
     return values.help ? 0 : 2
   }
+  if (random > 0) return tryCombinations(from, random)
   const named = ({ name }: { readonly name: string }): boolean => name.includes(values.only)
   let failed = false
   const large = values.small ? [] : LARGE
@@ -61,6 +68,17 @@ async function main(): Promise<number> {
   }
   patched.remove()
   return failed ? 1 : 0
+}
+
+function tryCombinations(from: number, count: number): number {
+  for (let seed = from; seed < from + count; seed++) {
+    const { plan, violation } = tryCombination(placement, seed)
+    if (violation === null) continue
+    console.log([`seed ${seed}: ${violation.what}`, JSON.stringify(plan), ...violation.trace].join('\n    '))
+    return 1
+  }
+  console.log(`model: no violation on ${count} random paths`)
+  return 0
 }
 
 process.exitCode = await main()
