@@ -8,9 +8,10 @@ const PATIENT = { timeoutMs: PATIENCE_MS }
 
 const keyOf = ({ id }: Lease): string => `${LINE.prefix}${id.toString(16)}`
 
-/** A cluster with shards raises its level after its first put with a lease, so one comes first. */
+/** A cluster with shards raises its level when a lease is first reused, so that is done beforehand. */
 async function leasesOf({ plainClient, size }: Crowd): Promise<Lease[]> {
-  await plainClient(0).put('first', '', { lease: await plainClient(0).lease(600) })
+  const lease = await plainClient(0).lease(600)
+  for (let at = 0; at < 10; at++) await plainClient(0).put('first', '', { lease })
   return Promise.all(each(size, at => plainClient(at).lease(600)))
 }
 

@@ -1,4 +1,4 @@
-import { splitsShard, stamped, takesRevision, withBorrowedLeases, type Index } from '@kvorum/model'
+import { NO_LEASE, splitsShard, stamped, takesRevision, withBorrowedLeases, type Index } from '@kvorum/model'
 import { hasReady, propose, takeReady, type Ready } from '@kvorum/raft'
 import { armGroup } from './arming.js'
 import { failCall, type Call } from './calls/calls.js'
@@ -24,7 +24,7 @@ import { driveOracle } from './revisions/oracle.js'
 import { isFrozen } from './state/groupMachine.js'
 import { nodeOfReplica } from './state/membership.js'
 import { note, type Group, type Turn } from './state/state.js'
-import { lacksLeases } from './transactions/leasedWrites.js'
+import { lacksLease } from './transactions/leasedWrites.js'
 import { diesBehindWaiting, lockWaitsOver, mayBeProposed, waitForLocks } from './transactions/lockOrder.js'
 import { prepareForLog } from './transactions/proposing.js'
 import { NO_WAITING_WRITES, waitingWrites } from './transactions/waitingWrites.js'
@@ -98,7 +98,7 @@ function proposeCalls(turn: Turn, group: Group): void {
   const items: { kind: 'normal'; data: Uint8Array }[] = []
   let splits = 0
   for (const call of takeProposing(turn, group)) {
-    if (lacksLeases(turn.state, group, call)) {
+    if (lacksLease(turn.state, group, call)) {
       placeAgain(turn, group, call)
       continue
     }
@@ -175,7 +175,7 @@ function entryOf({ state }: Turn, group: Group, call: Call): Uint8Array {
   const command = commandOf(request, request.kind === 'sessionOpen' && mayLend(state))
   // A shard's last revision says nothing of the others: this one is known to be handed out.
   if (request.kind === 'compact' && request.resolved === true) return stamped(command, request.revision)
-  const vouched = call.borrows.length === 0 ? command : withBorrowedLeases(command)
+  const vouched = call.borrows === NO_LEASE ? command : withBorrowedLeases(command)
   return call.stamp === null ? vouched : stamped(vouched, call.stamp)
 }
 

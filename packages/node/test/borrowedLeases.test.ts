@@ -29,7 +29,7 @@ function started(options: MiniOptions = {}): Setting {
   const [leader, other] = cluster.nodes as [MiniNode, MiniNode]
   ledBy(cluster, leader)
   reply(cluster.ask(other, grant(7n)))
-  reply(cluster.ask(other, put('k', '1', 7n)))
+  for (const value of ['0', '1']) reply(cluster.ask(other, put('k', value, 7n)))
   cluster.run(3_000)
   return { cluster, leader, other }
 }
@@ -58,7 +58,7 @@ void t.test('only the first key of a lease in a shard involves the home', async 
   t.same(keysIn(setting), [])
   reply(cluster.ask(other, grant(7n)))
   cluster.run(100)
-  t.equal(entriesFor(setting, put('y', '4', 7n)), 5, 'a new lease with the same id')
+  t.equal(entriesFor(setting, put('y', '4', 7n)), 6, 'a new lease with the same id')
 })
 
 void t.test('nothing is borrowed while a member does not know how', async t => {
@@ -71,7 +71,7 @@ void t.test('a lease in the branch that was not taken is not borrowed', async t 
   const { cluster, other } = started()
   reply(cluster.ask(other, txn([leased('m', 7n)], [leased('m', 8n)])))
   cluster.run(100)
-  t.match(cluster.ask(other, put('m', '2', 8n)), GONE)
+  for (const key of ['m', 'n']) t.match(cluster.ask(other, put(key, '2', 8n)), GONE)
 })
 
 void t.test('a lease ends while another node leads the shard', async t => {
@@ -124,5 +124,26 @@ void t.test('a crowd with new leases joins a lock side by side', async t => {
   t.match(other.results.get(refused), GONE)
   t.match(other.results.get(unused), { ok: true })
   cluster.until(() => locks(cluster) === 0)
-  t.equal(leader.state.transactions.leaseRequests.running, 0)
+  t.equal(leader.state.transactions.leasedWrites.waiting.size, 0)
+})
+
+void t.test('a new leader borrows a busy lease once for all its writes', async t => {
+  const { cluster, other } = started()
+  ledBy(cluster, other)
+  cluster.run(100)
+  const home = other.state.groups.get(groupId(1))!.machine
+  const before = home.applied
+  const puts = Array.from({ length: 1_500 }, (_, at) => other.request(put(`m${at}`, '1', 7n)))
+  cluster.until(() => puts.every(id => other.results.has(id)) && locks(cluster) === 0)
+  t.ok(puts.every(id => other.results.get(id)!.ok))
+  t.equal(home.applied - before, 3)
+})
+
+void t.test('the first put of a lease survives the death of the leader', async t => {
+  const { cluster, leader, other } = started()
+  const first = other.request(put('x', '1', 7n))
+  cluster.run(4)
+  leader.kill()
+  cluster.until(() => other.results.has(first))
+  t.match(other.results.get(first), { ok: true })
 })

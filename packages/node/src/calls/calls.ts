@@ -10,6 +10,7 @@ import {
   type ClientResult,
   type ErrorCode,
   type GroupId,
+  NO_LEASE,
   type LeaseId,
   type Millis,
   type NodeId,
@@ -56,16 +57,14 @@ export interface Call extends Timed {
   stamp: Revision | null
   /** A write that has waited for the locks of a transaction. */
   metLock: boolean
-  /** The leases of a write outside their home, as the leader that has taken it found them; see leasedWrites.ts. */
-  borrows: readonly LeaseId[]
+  /** The lease that the leader has to vouch for when it proposes this write, if any; see leasedWrites.ts. */
+  borrows: LeaseId
   /** What a read and its parts have fetched from the store; see storeReads.ts. */
   fetchedBytes: number
   /** Calls that were made to answer this one; see gather.ts. */
   parts: Call[]
   done: boolean
 }
-
-export const NO_LEASES: readonly LeaseId[] = []
 
 export type Origin =
   | { readonly kind: 'client'; readonly id: RequestId; readonly deferrable: boolean }
@@ -126,7 +125,7 @@ export function openCall(turn: Turn, origin: Origin, request: ClientRequest, due
     sentBefore: false,
     stamp: null,
     metLock: false,
-    borrows: NO_LEASES,
+    borrows: NO_LEASE,
     fetchedBytes: 0,
     parts: [],
     done: false,

@@ -51,7 +51,7 @@ import type { Input } from '../state/types.js'
 import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
 import { askHome, mustAskHome } from '../transactions/homeAnswers.js'
-import { involveHome, lacksLeases, leasesToBorrow } from '../transactions/leasedWrites.js'
+import { borrowLease, goesToBorrower, lacksLease, leaseToBorrow } from '../transactions/leasedWrites.js'
 import { borrowSession, lacksSession, LENDS_FROM_LEVEL, lendSession } from '../transactions/lending.js'
 import { isOfSeveralShards } from '../transactions/shares.js'
 import { queueFollow } from '../watch/follows.js'
@@ -216,7 +216,7 @@ export function routeOwn(turn: Turn): void {
 
 /** Finds the group of a call and sends it there. */
 export function routeCall(turn: Turn, call: Call): void {
-  if (isOfSeveralShards(turn.state, call)) {
+  if (isOfSeveralShards(turn.state, call) && !goesToBorrower(turn.state, call)) {
     if (inOracleMode(turn.state)) coordinate(turn, call)
     else turn.state.unplaced.push(call)
     return
@@ -436,8 +436,8 @@ function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
     askHome(turn, group, call)
     return
   }
-  call.borrows = leasesToBorrow(group, call)
-  if (lacksLeases(turn.state, group, call)) return involveHome(turn, group, call)
+  call.borrows = leaseToBorrow(group, call)
+  if (lacksLease(turn.state, group, call)) return borrowLease(turn, group, call)
   const guarded = refusedByGuard(group, call, turn.state.options.limits)
   if (guarded !== null) {
     refuseWrite(turn, group, call, { ok: false, error: guarded })

@@ -1,5 +1,5 @@
 import { decodeShardCommand, decodeWork, leaseLocksOf, LIMITS, NO_LEASE, rangeCovers } from '@kvorum/model'
-import type { KeyRange, LeaseId, Level, ShardCommand, Term, TransactionWork } from '@kvorum/model'
+import type { GroupId, KeyRange, LeaseId, Level, ShardCommand, Term, TransactionWork } from '@kvorum/model'
 import { leavesOf, planBranches } from '@kvorum/machine'
 import { sameTransaction } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
@@ -10,7 +10,7 @@ import type { Group, NodeState } from '../state/state.js'
  * that the lease exists until it proposes such a prepare, and need not ask again. This knowledge is not replicated, ends with the
  * leader's term, and may be forgotten at any time.
  */
-export type BorrowedLeases = Map<string, Borrowed>
+export type BorrowedLeases = Map<Loan, Borrowed>
 
 export const BORROWS_LEASES_FROM_LEVEL: Level = 10
 
@@ -20,15 +20,16 @@ interface Borrowed {
   readonly range: KeyRange
 }
 
-const nameOf = ({ id }: Group, lease: LeaseId): string => `${id} ${lease}`
+/** Names a lease in a shard. */
+export type Loan = `${number} ${bigint}`
 
-/** Whether the leader can vouch for all leases of the write, if it proposes it now. */
+export const loanOf = (group: GroupId, lease: LeaseId): Loan => `${group} ${lease}`
+
+/** Whether the leader can vouch for the lease of the write, if it proposes it now. */
 export function hasBorrowed({ transactions }: NodeState, group: Group, { request, borrows }: Call): boolean {
   if (request.kind !== 'write') return false
-  return borrows.every(lease => {
-    const borrowed = transactions.borrowedLeases.get(nameOf(group, lease))
-    return borrowed?.term === group.ledTerm && request.ranges.every(keys => rangeCovers(borrowed.range, keys))
-  })
+  const borrowed = transactions.borrowedLeases.get(loanOf(group.id, borrows))
+  return borrowed?.term === group.ledTerm && request.ranges.every(keys => rangeCovers(borrowed.range, keys))
 }
 
 /** The leader proposes an end. The transaction's locks keep revocations out up to the first such entry, but not up to a copy. */
@@ -43,8 +44,8 @@ export function noteEnd(
   const { borrowedLeases } = state.transactions
   const { range } = group.machine.shard!
   for (const lease of confirmedLeases(decodeWork(held.work), outcome.branches, range))
-    borrowedLeases.set(nameOf(group, lease), { term: group.ledTerm, range })
-  if (borrowedLeases.size > LIMITS.borrowedLeasesMax) forgetOldest(borrowedLeases)
+    borrowedLeases.set(loanOf(group.id, lease), { term: group.ledTerm, range })
+  forgetOldest(borrowedLeases)
 }
 
 /** The leader proposes a prepare. */
@@ -52,7 +53,7 @@ export function notePrepare({ transactions }: NodeState, group: Group, bytes: Ui
   const command = transactions.borrowedLeases.size === 0 ? null : decodeShardCommand(bytes)
   if (command?.kind !== 'prepare') return
   const { leases, ends } = leaseLocksOf(command.prepare.work)
-  if (ends) transactions.borrowedLeases.delete(nameOf(group, leases[0]!))
+  if (ends) transactions.borrowedLeases.delete(loanOf(group.id, leases[0]!))
 }
 
 /** Those that exist, and for which the home now lists all of `range`. A branch that was not taken may name any lease. */
@@ -65,9 +66,10 @@ function confirmedLeases(work: TransactionWork, branches: readonly boolean[], ra
 }
 
 /** Several at once, because a Map is slow to find its first entry after many deletions. */
-function forgetOldest(borrowed: BorrowedLeases): void {
-  for (const name of borrowed.keys()) {
-    if (borrowed.size <= 0.95 * LIMITS.borrowedLeasesMax) return
-    borrowed.delete(name)
+export function forgetOldest(loans: BorrowedLeases | Set<Loan>): void {
+  if (loans.size <= LIMITS.borrowedLeasesMax) return
+  for (const loan of loans.keys()) {
+    if (loans.size <= 0.95 * LIMITS.borrowedLeasesMax) return
+    loans.delete(loan)
   }
 }

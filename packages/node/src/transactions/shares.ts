@@ -15,9 +15,8 @@ import {
 import { routeRanges, shardOf, type ShardDescriptor, type ShardMap } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
-import { awaitsOracleMode, inOracleMode, mayUse } from '../state/membership.js'
+import { awaitsOracleMode, inOracleMode } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
-import { BORROWS_LEASES_FROM_LEVEL } from './borrowedLeases.js'
 import { checkingShards, leasesToCheck } from './leaseRights.js'
 import type { ClientTransaction, Task } from './state.js'
 
@@ -43,13 +42,11 @@ export function isOfSeveralShards(state: NodeState, { origin, request }: Call): 
   const id = commandHeader(request.command).session?.session
   if (!isAtHome && id !== undefined && !isLendable(id)) return true
   const command = decodeShardCommand(request.command)
-  if (command.kind !== 'write' || leasesOf(command.op).size === 0) return false
-  // Every attempt of a session's write has to meet the others, so it cannot involve the home only sometimes.
-  return id !== undefined || isRestricted(request) || !mayUse(state, BORROWS_LEASES_FROM_LEVEL)
+  return command.kind === 'write' && leasesOf(command.op).size > 0
 }
 
 /** Such a user's leases may have to be checked in other shards: see leaseRights.ts. */
-const isRestricted = ({ authority }: ClientRequest): boolean =>
+export const isRestricted = ({ authority }: ClientRequest): boolean =>
   authority !== undefined && authority.writable !== null
 
 /** By the newest map; 'later': that one is too old for what the home knows already. The home comes first. */

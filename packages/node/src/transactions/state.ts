@@ -22,7 +22,7 @@ import type { Coordinator, Footprint, ShardMap } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import type { Turn } from '../state/state.js'
 import type { BorrowedLeases } from './borrowedLeases.js'
-import type { LeaseRequests } from './leasedWrites.js'
+import type { LeasedWrites } from './leasedWrites.js'
 
 /** What this node does as a coordinator; all of it dies with the process (see orphans.ts). */
 export interface TransactionDuty {
@@ -39,7 +39,7 @@ export interface TransactionDuty {
   /** Writes that wait until their shard has the session, by both. */
   readonly borrowing: Map<string, Call[]>
   readonly borrowedLeases: BorrowedLeases
-  readonly leaseRequests: LeaseRequests
+  readonly leasedWrites: LeasedWrites
   /** Writes to which their session's home has no answer, with the shape that their shard had then; see homeAnswers.ts. */
   readonly newToHome: WeakMap<Call, string>
   /** Requests for the keys of a lease, with the transactions that they wait for; see leases/timeToLive.ts. */
@@ -119,7 +119,7 @@ export const createTransactionDuty = (coordinator: Incarnation, first: number): 
   silent: new Map(),
   borrowing: new Map(),
   borrowedLeases: new Map(),
-  leaseRequests: { waiting: new Queue(), running: 0, asked: new WeakSet() },
+  leasedWrites: { seen: new Set(), waiting: new Map(), queued: new Queue(), waited: new WeakSet() },
   newToHome: new WeakMap(),
   awaitedLocks: new WeakMap(),
   waiting: [],

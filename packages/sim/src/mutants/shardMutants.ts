@@ -104,7 +104,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     id: 'M102',
     title: 'a borrowed lease is not checked again when its write is proposed',
     file: 'node/dist/settle.js',
-    text: 'lacksLeases(turn.state, group, call)',
+    text: 'lacksLease(turn.state, group, call)',
     replacement: 'false',
     profile: 'leasedWrites',
     seeds: [1],

@@ -341,6 +341,7 @@ export function applyProfile(
         'busy',
         'shardUpgrades',
         'handovers',
+        'handovers',
       ])
     case 'fences':
       return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
