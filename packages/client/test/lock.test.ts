@@ -45,7 +45,7 @@ class QueueServer {
 
   #join({ success: [first] }: pb.TxnRequest) {
     const { key, value, lease } = first!.request_put!
-    const found = this.#range({ key, range_end: Buffer.of(), max_create_revision: 0 })
+    const found = this.#range({ key, range_end: Buffer.of(), max_create_revision: 0, limit: 0 })
     if (found.length > 0) return { header: this.#header(), responses: [{ response_range: { kvs: found } }] }
     this.keys.set(String(key), { created: ++this.#revision, lease, value: String(value) })
     if (this.lostAnswers-- > 0) return { code: status.UNAVAILABLE, details: 'etcdserver: request timed out' }
@@ -56,12 +56,13 @@ class QueueServer {
     key,
     range_end,
     max_create_revision: most,
-  }: Pick<pb.RangeRequest, 'key' | 'range_end' | 'max_create_revision'>) {
+    limit,
+  }: Pick<pb.RangeRequest, 'key' | 'range_end' | 'max_create_revision' | 'limit'>) {
     return [...this.keys]
       .filter(([name]) => (range_end.length === 0 ? name === String(key) : name.startsWith(String(key))))
       .filter(([, { created }]) => most === 0 || created <= most)
       .sort(([, a], [, b]) => b.created - a.created)
-      .slice(0, 1)
+      .slice(0, limit === 0 ? Infinity : limit)
       .map(([name, { created, lease }]) => ({
         key: Buffer.from(name),
         lease,
@@ -142,4 +143,14 @@ t.test('a key that nobody waits with is named, and not waited for', async t => {
     message: /reports\/today is in the way/,
   })
   t.equal(queue.keys.size, 1, 'and the own place is gone')
+})
+
+t.test('a waiter whose key was deleted does not get the lock', async t => {
+  const { queue, db } = await start(t)
+  const first = await db.lock('l')
+  const second = t.rejects(db.lock('l'), { code: 'ERR_KV_LEASE_LOST', message: /l\/c was deleted/ })
+  await until(() => queue.waiting === 1, 'the second waits')
+  queue.keys.delete('l/c')
+  await first.release()
+  await second
 })

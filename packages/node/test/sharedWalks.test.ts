@@ -46,7 +46,11 @@ const told = (result: ClientResult): unknown => (result.ok ? replyOf(result.valu
 const untilWalking = ({ cluster, state }: MiniNode): unknown =>
   cluster.until(() => state.storeReads.scanning.size > 0)
 
-const CLUSTERS = { 'one shard': () => new MiniCluster({ nodes: 1 }), 'three shards': () => threeShards() }
+const NO_LINES = { limits: { lineKeysMin: Infinity } }
+const CLUSTERS = {
+  'one shard': () => new MiniCluster({ ...NO_LINES, nodes: 1 }),
+  'three shards': () => threeShards(NO_LINES),
+}
 
 for (const [name, create] of Object.entries(CLUSTERS)) {
   t.test(`${name}: reads of one line share a walk, and each gets what it would get alone`, async t => {
@@ -96,4 +100,18 @@ t.test('a walk serves a limited number of reads', async t => {
   const node = filled(new MiniCluster({ nodes: 1 }))
   const ids = Array.from({ length: LIMITS.sharedWalkReadsMax + 1 }, () => node.request(youngest()))
   t.equal(finish(node, ids).walks, 2)
+})
+
+t.test('once the line is indexed, nothing is walked', async t => {
+  for (const cluster of [new MiniCluster(), threeShards()]) {
+    const node = filled(cluster)
+    for (let at = 0; at < 2; at++) cluster.ask(node, youngest())
+    cluster.ask(node, put('a-new', 'v'))
+    node.rowsScanned.clear()
+    t.match(pairs(cluster.ask(node, youngest())), [/^a-new=/])
+    t.same(
+      [...node.rowsScanned.values()].filter(rows => rows > 0),
+      [],
+    )
+  }
 })

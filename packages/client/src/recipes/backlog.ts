@@ -17,7 +17,7 @@ const CHECKED = 16
 const OLDEST_FIRST = { sortBy: 'create', order: 'ascending' } as const
 
 /**
- * Finds a queue's oldest free job. The server has to sort all jobs for that, so the oldest ones of a long queue are
+ * Finds a queue's oldest free job. The server may have to sort all jobs for that, so the oldest ones of a long queue are
  * remembered. Their order cannot change: a new job is younger than all of them.
  */
 export class Backlog {

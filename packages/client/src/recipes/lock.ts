@@ -8,7 +8,7 @@ import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
 import type { WatchEvent } from '../watch.js'
 import { nextChange } from './changes.js'
-import { folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
+import { confirmPlace, folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
 
 export type LockOptions = PlaceOptions
 
@@ -94,26 +94,28 @@ export function inTurn(
 ): Promise<Place> {
   checkNames('lock', options)
   const value = bytesOf('the value of a lock', options.value ?? EMPTY)
-  return takePlace(db, folder, value, options, async (revision, signal) => {
+  return takePlace(db, folder, value, options, async (place, signal) => {
     for (;;) {
-      const before = await db.range(
+      const line = await db.range(
         { prefix: folder },
         {
-          maxCreateRevision: revision - 1,
+          maxCreateRevision: place.revision,
           sortBy: 'create',
           order: 'descending',
-          limit: places,
+          limit: Math.min(places + 1, Number.MAX_SAFE_INTEGER),
           keysOnly: true,
           signal,
         },
       )
-      for (const entry of before.entries) if (entry.lease === 0n) throw notInLine(entry)
-      if (before.entries.length < places) return
+      const [own = null, ...before] = line.entries
+      confirmPlace(place, own)
+      for (const entry of before) if (entry.lease === 0n) throw notInLine(entry)
+      if (before.length < places) return
       // These alone fill all places. Until one of them goes, there is no use in reading the line again.
-      const ahead = new Set(before.entries.map(({ key }) => toKeyString(key)))
+      const ahead = new Set(before.map(({ key }) => toKeyString(key)))
       const isAhead = ({ entry }: WatchEvent): boolean => ahead.has(toKeyString(entry.key))
-      const keys = places === 1 ? before.entries[0]! : { prefix: folder }
-      await nextChange(db, keys, before.revision + 1, signal, 'delete', events => events.some(isAhead))
+      const keys = places === 1 ? before[0]! : { prefix: folder }
+      await nextChange(db, keys, line.revision + 1, signal, 'delete', events => events.some(isAhead))
     }
   })
 }

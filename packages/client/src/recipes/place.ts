@@ -1,5 +1,6 @@
-import { concatBytes, utf8 } from '@kvorum/model'
+import { concatBytes, equalBytes, fromUtf8, utf8 } from '@kvorum/model'
 import { sleep } from '../clock.js'
+import type { Entry } from '../entry.js'
 import { inDoubt, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
@@ -32,13 +33,14 @@ const LEAVE_MS = 1_000
 /** Below it lie the keys of all who want the same: those of etcd's recipes. */
 export const folderOf = (what: string, name: Bytes): Uint8Array => concatBytes(bytesOf(what, name), utf8('/'))
 
-/** Joins, and waits for its turn; leaves again when that fails. */
+/** Joins, and waits for its turn; leaves again when that fails. `turn` confirms the place with its last read. */
 export async function takePlace(
   db: Keyspace,
   folder: Uint8Array,
   value: Uint8Array,
   { ttl = TTL_DEFAULT, signal: given }: PlaceOptions,
-  turn: (revision: number, signal: AbortSignal) => Promise<void> = () => Promise.resolve(),
+  turn: (place: Place, signal: AbortSignal) => Promise<void> = async (place, signal) =>
+    confirmPlace(place, await db.get(place.key, { signal })),
 ): Promise<Place> {
   given?.throwIfAborted()
   const lease = await leaseFor(db, ttl, given)
@@ -46,20 +48,20 @@ export async function takePlace(
   const key = concatBytes(folder, utf8(lease.id.toString(16)))
   try {
     const revision = await join(db, key, value, lease, signal)
-    await turn(revision, signal)
-    const own = await db.get(key, { signal })
-    if (own?.createRevision !== revision)
-      throw new KvorumError(
-        'ERR_KV_LEASE_LOST',
-        `the key ${own?.name ?? key.toString()} was deleted by somebody else`,
-      )
-    return { key, revision, lease }
+    const place = { key, revision, lease }
+    await turn(place, signal)
+    return place
   } catch (error) {
     await leave(db, lease)
     throw error
   } finally {
     unlink()
   }
+}
+
+export function confirmPlace({ key, revision }: Place, found: Entry | null): void {
+  if (found?.createRevision !== revision || !equalBytes(found.key, key))
+    throw new KvorumError('ERR_KV_LEASE_LOST', `the key ${fromUtf8(key)} was deleted by somebody else`)
 }
 
 /** A slow revocation goes on in the background. If it fails, the lease expires. */

@@ -1,4 +1,4 @@
-import { LIMITS, NO_LEASE, ok, pointRange, refuse } from '@kvorum/model'
+import { EMPTY, LIMITS, NO_LEASE, ok, pointRange, refuse } from '@kvorum/model'
 import type { KvError, Result, Revision } from '@kvorum/model'
 import { pb } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
@@ -91,7 +91,7 @@ export async function takePlace(
     lease,
     ownLease: given === NO_LEASE,
     created: before?.create_revision ?? header?.revision ?? 0,
-    found: succeeded ? null : (before?.value ?? null),
+    found: succeeded ? null : (before?.value ?? EMPTY),
     header,
   })
 }
@@ -122,15 +122,15 @@ export async function reachFront(
 ): Promise<Result<Header>> {
   const waited = await waitTurn(edge, place, call)
   if (!waited.ok) return waited
-  if (!waited.value) return ok(place.header)
+  if (waited.value !== null) return ok(waited.value)
   const own = await ask(edge, RANGE, { key: place.key }, call)
   if (!own.ok) return own
   const { kvs = [], header } = own.value
   return kvs[0]?.create_revision === place.created ? ok(header) : refuse(lost)
 }
 
-/** Waits until nobody is in front. The answer says whether there was anything to wait for. */
-async function waitTurn(edge: Edge, place: Place, call: Caller): Promise<Result<boolean>> {
+/** Waits until nobody is in front. Returns the header of a response that had the place's key; null: it may be gone by now. */
+async function waitTurn(edge: Edge, place: Place, call: Caller): Promise<Result<Header | null>> {
   for (let waited = false; ; waited = true) {
     if (call.signal.aborted) return refuse('canceled')
     const before = await ask(
@@ -138,18 +138,19 @@ async function waitTurn(edge: Edge, place: Place, call: Caller): Promise<Result<
       RANGE,
       {
         ...queueRange(place.name),
-        limit: 1,
+        limit: 2,
         sort_order: pb.RangeRequestSortOrder.DESCEND,
         sort_target: pb.RangeRequestSortTarget.CREATE,
-        max_create_revision: place.created - 1,
+        // A key that this call has made is the only one of its revision, so the same read can confirm it.
+        max_create_revision: place.found === null ? place.created : place.created - 1,
         keys_only: true,
       },
       call,
     )
     if (!before.ok) return before
     const { kvs = [], header } = before.value
-    const next = kvs[0]?.key
-    if (next === undefined) return ok(waited)
+    const next = kvs.find(kv => kv.create_revision !== place.created)?.key
+    if (next === undefined) return ok(!waited ? place.header : kvs.length > 0 ? header : null)
     const problem = await untilDeleted(edge, next, (header?.revision ?? 0) + 1, call)
     if (problem !== null) return { ok: false, error: problem }
   }
