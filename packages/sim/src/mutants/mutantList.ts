@@ -40,7 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'delays',
     draw: 3,
-    seeds: [1],
+    seeds: [2],
   },
   {
     id: 'M9',
@@ -129,7 +129,7 @@ export const MUTANTS: readonly Mutant[] = [
       { file: 'node/dist/members/roster.js', text: '    leaveIfRemoved(turn);', replacement: '' },
     ],
     profile: 'members',
-    seeds: [1],
+    seeds: [9],
   },
   {
     id: 'M19',
