@@ -117,7 +117,7 @@ t.test('a change stream lists the keys again, and saves the lower positions', as
   const saved: string[] = []
   server.unary('etcdserverpb.Lease/LeaseGrant', () => ({ ID: 7n, TTL: 600 }))
   server.unary(RANGE, ({ key }) => {
-    const found = { 'k/': cluster.rows, 's/consumer/7': [row('s/consumer/7', '', 2)] }[String(key)]
+    const found = { 'k/': cluster.rows, 's/consumer/': [row('s/consumer/7', '', 2)] }[String(key)]
     return { header: { revision: cluster.revision }, kvs: found ?? [] }
   })
   server.unary('etcdserverpb.KV/Txn', ({ success: [operation] }) => {
