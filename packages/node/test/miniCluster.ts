@@ -79,7 +79,7 @@ export class MiniCluster {
   readonly nodes: MiniNode[] = []
   readonly cut = new Set<string>()
   /** Those that never arrive. */
-  isLost: (parcel: Parcel, to: NodeId) => boolean = () => false
+  isLost: (parcel: Parcel, to: NodeId, from: NodeId) => boolean = () => false
   /** Where a node is reached, if it is not where it began. */
   readonly homes = new Map<NodeId, string>()
   /** A node that ends itself fails the test, unless it is about that. */
@@ -389,6 +389,12 @@ export class MiniNode {
     return id
   }
 
+  /** Lets time pass until the request is answered. */
+  resultOf(id: number): ClientResult {
+    this.cluster.until(() => this.results.has(id))
+    return this.results.get(id)!
+  }
+
   watch(stream: number, request: WatchRequest): void {
     if (!this.state.hub.streams.has(stream)) this.put({ kind: 'watchOpen', stream }, 0)
     this.put({ kind: 'watch', stream, request })
@@ -447,7 +453,7 @@ export class MiniNode {
     for (const { to, parcels } of sendings) {
       if (this.cluster.cut.has(`${this.id}>${to}`) || !this.reaches(to)) continue
       const target = this.cluster.nodes.find(node => node.id === to)
-      const arriving = parcels.filter(parcel => !this.cluster.isLost(parcel, to))
+      const arriving = parcels.filter(parcel => !this.cluster.isLost(parcel, to, this.id))
       if (arriving.length > 0) target?.put({ kind: 'parcels', from: this.id, parcels: arriving }, delay + 1)
     }
   }

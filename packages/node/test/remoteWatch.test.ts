@@ -441,3 +441,15 @@ t.test('a revision that takes the leader long to read does not stall watches els
   cluster.until(() => seen(outsider, 1).length > 0, 40_000)
   t.equal(seen(outsider, 1).length, 200)
 })
+
+void t.test('a compaction does not cancel the watchers of an idle shard', async tt => {
+  const cluster = five()
+  const [first] = cluster.nodes as [MiniNode]
+  watchAll(cluster, 1, { range: pointRange(utf8('z')) })
+  allCreated(cluster, 1)
+  const revisions = ['a', 'b', 'c'].map(key => revisionOfWrite(cluster.ask(first, put(key, '1'))))
+  reply(cluster.ask(first, { kind: 'compact', revision: revisions.at(-1)!, physical: false }))
+  const revision = revisionOfWrite(cluster.ask(first, put('z', '1')))
+  cluster.run(500)
+  for (const node of cluster.nodes) tt.same(seen(node, 1), [`${revision} z=1`])
+})

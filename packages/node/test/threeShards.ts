@@ -27,11 +27,28 @@ export function threeShards(options: MiniOptions = {}): MiniCluster {
 
 /** All groups are led by the node. */
 export function ledBy(cluster: MiniCluster, node: MiniNode): void {
-  for (const group of [0, 1, 2, 3]) {
-    const leader = cluster.leaderOf(group)!
-    if (leader !== node) cluster.ask(leader, { kind: 'moveLeader', group: groupId(group), to: node.id })
-    cluster.until(() => cluster.leaderOf(group) === node)
-  }
+  for (const group of [0, 1, 2, 3]) leadWith(node, group, cluster)
+}
+
+export function leadWith(node: MiniNode, group: number, cluster = node.cluster): void {
+  const leader = cluster.leaderOf(group)!
+  if (leader !== node) cluster.ask(leader, { kind: 'moveLeader', group: groupId(group), to: node.id })
+  cluster.until(() => cluster.leaderOf(group) === node)
+}
+
+export interface Led {
+  readonly cluster: MiniCluster
+  /** Of all groups. */
+  readonly leader: MiniNode
+  readonly other: MiniNode
+  readonly third: MiniNode
+}
+
+export function ledByFirst(options: MiniOptions = {}): Led {
+  const cluster = threeShards(options)
+  const [leader, other, third] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  ledBy(cluster, leader)
+  return { cluster, leader, other, third }
 }
 
 export const write = (op: Op): ClientRequest => ({

@@ -102,8 +102,9 @@ const requestOf = ({ call }: ReadAt): ReadRequest => call.request as ReadRequest
 function resolve(turn: Turn, read: ReadAt, indices: Map<GroupId, Index>, shardsMax: number): void {
   const { call } = read
   const { op } = requestOf(read)
-  const parts = routeRanges(turn.state.shards, rangesOf(op))
-  const [first] = turn.state.shards.shards
+  const map = turn.state.shards
+  const parts = routeRanges(map, rangesOf(op))
+  const [first] = map.shards
   // An empty range touches no shard; one of them says whether the revision can be read.
   const asked =
     parts.length > 0 || first === undefined
@@ -117,10 +118,9 @@ function resolve(turn: Turn, read: ReadAt, indices: Map<GroupId, Index>, shardsM
       if (isMoved(result)) begunAnew(later, read, result)
       else if (!result.ok) finishCall(later, call, result)
       else if (reply?.kind !== 'resolved') failCall(later, call, 'internal')
-      else {
-        indices.set(group, reply.index)
-        if (indices.size === asked.length) begin(later, read)
-      }
+      // The last of them may have absorbed keys that nobody was asked about.
+      else if (asked.length < parts.length && later.state.shards !== map) begunAnew(later, read, null)
+      else if (indices.set(group, reply.index).size === asked.length) begin(later, read)
     })
   }
 }

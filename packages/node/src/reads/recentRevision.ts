@@ -1,4 +1,4 @@
-import { rangesOf, type GroupId, type Index, type Millis } from '@kvorum/model'
+import { rangeCovers, rangesOf, type GroupId, type Index, type KeyRange, type Millis } from '@kvorum/model'
 import { routeRanges } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import type { Turn } from '../state/state.js'
@@ -26,6 +26,8 @@ interface Found {
   readonly at: StandsAt
   readonly askedAt: Millis
   readonly indices: ReadonlyMap<GroupId, Index>
+  /** What each shard was asked about. A merge may have given it more. */
+  readonly ranges: ReadonlyMap<GroupId, KeyRange>
 }
 
 interface Question {
@@ -51,14 +53,15 @@ export function answersRecently(turn: Turn, call: Call): boolean {
   if (request.kind !== 'read' || request.maxAgeMs === undefined) return false
   const { now, state } = turn
   const { recent } = state
-  const groups = routeRanges(state.shards, rangesOf(request.op)).map(({ shard }) => shard.group)
+  const parts = partsOf(turn, call)
+  const groups = parts.map(({ shard }) => shard.group)
   if (groups.length === 0) return false
   for (const group of groups) recent.used.set(group, now)
   const { found } = recent
   const notBefore = now - request.maxAgeMs
   const isNewEnough =
     found !== null && found.askedAt > notBefore && found.at.revision >= revisionOf(request.op)
-  if (isNewEnough && groups.every(group => found.indices.has(group))) {
+  if (isNewEnough && covers(found, parts)) {
     if (isDueAgain(turn, recent.askedAt, request.maxAgeMs)) askAgain(turn)
     readStanding(turn, call, found.at, found.indices, now - found.askedAt)
     return true
@@ -69,6 +72,14 @@ export function answersRecently(turn: Turn, call: Call): boolean {
   question.calls.push(call)
   return true
 }
+
+type Parts = ReturnType<typeof routeRanges>
+
+const partsOf = ({ state }: Turn, { request }: Call): Parts =>
+  request.kind === 'read' ? routeRanges(state.shards, rangesOf(request.op)) : []
+
+const covers = ({ ranges }: Found, parts: Parts): boolean =>
+  parts.every(({ shard: { group, range } }) => ranges.has(group) && rangeCovers(ranges.get(group)!, range))
 
 function askAgain(turn: Turn): Question {
   const { state, now: askedAt } = turn
@@ -89,8 +100,18 @@ function askAgain(turn: Turn): Question {
         return
       }
       const indices = new Map(shards.map(({ group, index }) => [group, index]))
-      if (askedAt > (recent.found?.askedAt ?? -Infinity)) recent.found = { at, askedAt, indices }
-      for (const call of calls) readStanding(later, call, at, indices, Math.max(call.arrived - askedAt, 0))
+      const found = {
+        at,
+        askedAt,
+        indices,
+        ranges: new Map(shards.map(({ group, range }) => [group, range])),
+      }
+      if (askedAt > (recent.found?.askedAt ?? -Infinity)) recent.found = found
+      for (const call of calls) {
+        if (covers(found, partsOf(later, call)))
+          readStanding(later, call, at, indices, Math.max(call.arrived - askedAt, 0))
+        else readAtOneRevision(later, call)
+      }
     },
     question.shards,
   )

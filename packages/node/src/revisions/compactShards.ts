@@ -1,4 +1,5 @@
 import {
+  ALL_KEYS,
   encodeReply,
   META_GROUP,
   refuse,
@@ -73,7 +74,6 @@ function decide(
   })
 }
 
-const ALL_KEYS: KeyRange = { start: new Uint8Array(0), end: null }
 /** Until the map here may be as new as the shard that said it was cut. */
 const RETRY_MS = 10
 
@@ -113,7 +113,9 @@ function compactShard(
   done: (turn: Turn, result: ClientResult) => void,
 ): void {
   const { revision } = request
-  askPart(turn, call, { kind: 'resolve', group, revision, ranges: [range] }, group, (later, resolved) => {
+  // A shard that was split refuses `range`. One that was merged compacts more than that.
+  const ranges = [range, ALL_KEYS]
+  askPart(turn, call, { kind: 'resolve', group, revision, ranges }, group, (later, resolved) => {
     if (!resolved.ok) {
       done(later, resolved)
       return

@@ -44,7 +44,11 @@ function answerFollow(turn: Turn, group: Group, call: Call): boolean {
   else if (!hasKeysOf(group, call.request)) callMoved(turn, group, call)
   else if (shard === null || machine.installing) return false
   else {
-    const revision = resolvedByLog(machine.revisions.transactions, shard.revision)
+    // Watchers of an idle shard have to get past a compaction before its next write, or they would seem to have missed events.
+    const revision = resolvedByLog(
+      machine.revisions.transactions,
+      Math.max(shard.revision, shard.compactRevision),
+    )
     const { after } = call.request as FollowRequest
     if (after > 0 && revision <= after && turn.now - call.arrived < LIMITS.followMs) return false
     const { compactRevision, authFence: fence } = shard
@@ -83,7 +87,7 @@ export function serveHistory(
   const { from, to, range, prev, bytesMax } = request
   const header = { revision: to, term: headerTerm(turn.state) }
   // Of what a shard has applied its last revision is the greatest.
-  if (shard.revision < from && from >= shard.compactRevision) {
+  if (shard.revision < from) {
     answerCall(turn, call, header, encodeReply({ kind: 'history', events: [], next: to + 1 }))
     return
   }
