@@ -24,9 +24,11 @@ import { driveOracle } from './revisions/oracle.js'
 import { isFrozen } from './state/groupMachine.js'
 import { nodeOfReplica } from './state/membership.js'
 import { note, type Group, type Turn } from './state/state.js'
+import { mustAskAgain } from './transactions/homeAnswers.js'
 import { lacksLease } from './transactions/leasedWrites.js'
 import { diesBehindWaiting, lockWaitsOver, mayBeProposed, waitForLocks } from './transactions/lockOrder.js'
 import { prepareForLog } from './transactions/proposing.js'
+import { isLateExpiry } from './transactions/revoking.js'
 import { NO_WAITING_WRITES, waitingWrites } from './transactions/waitingWrites.js'
 
 /**
@@ -98,7 +100,7 @@ function proposeCalls(turn: Turn, group: Group): void {
   const items: { kind: 'normal'; data: Uint8Array }[] = []
   let splits = 0
   for (const call of takeProposing(turn, group)) {
-    if (lacksLease(turn.state, group, call)) {
+    if (lacksLease(turn.state, group, call) || mustAskAgain(turn.state, group, call)) {
       placeAgain(turn, group, call)
       continue
     }
@@ -135,6 +137,7 @@ function takeProposing(turn: Turn, group: Group): Call[] {
   const hasTransaction = proposing.some(({ request }) => request.kind === 'transaction')
   const writes = hasTransaction ? waitingWrites(group) : NO_WAITING_WRITES
   for (const call of hasTransaction ? stampedFirst(proposing) : proposing) {
+    if (isLateExpiry(group, call)) failCall(turn, call, 'leaseNotFound')
     if (call.done) stampUnused(group, call)
     else if (call.request.kind === 'transaction' && diesBehindWaiting(turn, group, call, writes)) continue
     else if (call.request.kind === 'transaction' && !mayBeProposed(group, call.request, writes))
@@ -163,7 +166,7 @@ function turnAway(turn: Turn, group: Group, call: Call): void {
   callMoved(turn, group, call)
 }
 
-/** A lease began to end while the write waited for its revision. */
+/** A lease began to end, or the shard was split or merged, while the write waited for its revision. */
 function placeAgain(turn: Turn, group: Group, call: Call): void {
   stampUnused(group, call)
   turn.routing.push(call)

@@ -19,6 +19,7 @@ import { proofBegins, proofGiven, wantsProof } from '../revisions/leaderRevision
 import { headerTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
 import { takeId, type Group, type Turn } from '../state/state.js'
+import { lendSession } from '../transactions/lending.js'
 import { serveTransactionRead } from '../transactions/parts.js'
 import { serveHistory } from '../watch/follows.js'
 import { readLocally } from './localReads.js'
@@ -212,6 +213,9 @@ function serve(turn: Turn, group: Group, call: Call): void {
       if (call.request.at === undefined && !servesDenseReads(group.machine.revisions.mode))
         readAtOneRevision(turn, call)
       else readLocally(turn, group, call)
+      return
+    case 'sessionLend':
+      lendSession(turn, group, call, call.request)
       return
     case 'barrier':
       answerCall(turn, call, { revision: 0, term: headerTerm(turn.state) }, encodeReply({ kind: 'done' }))

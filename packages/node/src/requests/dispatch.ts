@@ -52,7 +52,13 @@ import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
 import { askHome, mustAskHome } from '../transactions/homeAnswers.js'
 import { borrowLease, goesToBorrower, lacksLease, leaseToBorrow } from '../transactions/leasedWrites.js'
-import { borrowSession, lacksSession, LENDS_FROM_LEVEL, lendSession } from '../transactions/lending.js'
+import {
+  asksForUnknownSession,
+  borrowSession,
+  lacksSession,
+  LENDS_FROM_LEVEL,
+  lendSession,
+} from '../transactions/lending.js'
 import { isOfSeveralShards } from '../transactions/shares.js'
 import { queueFollow } from '../watch/follows.js'
 import { confirmAlarms } from './alarmChanges.js'
@@ -355,6 +361,7 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   else if (request.kind === 'sessionOpen' && mayBeLentSoon(turn)) turn.state.levels.unlent.push(call)
   else if (request.kind === 'leaseKeepAlive' || request.kind === 'leaseTimeToLive')
     queueRead(turn, group, call)
+  else if (asksForUnknownSession(group, request)) queueRead(turn, group, call)
   else if (request.kind === 'oracle') queueForOracle(turn, group, call, request.ask)
   else if (request.kind === 'transactionRead' || request.kind === 'history' || request.kind === 'rows')
     readAt(turn, group, call, request.index)

@@ -16,6 +16,7 @@ import {
 import { isHome } from '@kvorum/machine'
 import { descriptorOf, MERGES_FROM_LEVEL } from '@kvorum/placement'
 import { failCall, type Call } from '../calls/calls.js'
+import { hasKeysOf } from '../calls/routing.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { levelInUse, metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
@@ -32,15 +33,21 @@ import { goOnLater } from './lending.js'
  * Neither changes anything, and every release that merges understands it.
  */
 export function mustAskHome(state: NodeState, group: Group, call: Call): boolean {
-  const { request } = call
-  if (request.kind !== 'write' || !isOfSession(request.command) || isOneKey(request.ranges)) return false
+  if (!maySpanShards(call)) return false
   const shard = shardOfGroup(group)
   if (shard === null || isHome(shard) || !mayHaveMerged(state, group)) return false
   return state.transactions.newToHome.get(call) !== shapeOf(group)
 }
 
+/** For a write that has waited in the leader's queue. Keys that the shard lacks now may be back by the time it is applied. */
+export const mustAskAgain = (state: NodeState, group: Group, call: Call): boolean =>
+  maySpanShards(call) && (!hasKeysOf(group, call.request) || mustAskHome(state, group, call))
+
+const maySpanShards = ({ request }: Call): boolean =>
+  request.kind === 'write' && isOfSession(request.command) && !isOneKey(request.ranges)
+
 const isOneKey = (ranges: readonly KeyRange[]): boolean =>
-  ranges.every(range => isPoint(range) && equalBytes(range.start, ranges[0]!.start))
+  ranges.every((range, at) => isPoint(range) && (at === 0 || equalBytes(range.start, ranges[0]!.start)))
 
 /** False only where the map is as new as the shard, and still has every group that there ever was. */
 function mayHaveMerged(state: NodeState, group: Group): boolean {

@@ -86,6 +86,10 @@ export const goOnLater = (turn: Turn, call: Call): void =>
 
 const RETRY_MS = 5
 
+/** Only a linearizable read can tell that the session is gone. A newer leader may have opened it. */
+export const asksForUnknownSession = (group: Group, request: ClientRequest): boolean =>
+  request.kind === 'sessionLend' && shardOfGroup(group)?.sessions.byId.has(request.session) !== true
+
 /** The home's leader knows to which lease the session belongs, and so in which shards it will have to end. */
 export function lendSession(
   turn: Turn,
@@ -96,9 +100,7 @@ export function lendSession(
   const known = shardOfGroup(group)?.sessions.byId.get(session)
   if (known !== undefined && group.revisions !== null)
     begin(turn, call, { kind: 'lend', session, lease: known.lease, home: group.id, range })
-  // Its own term has an entry here, so everything is that was there before.
-  else if (group.leases?.armed === true && group.revisions !== null)
-    failCall(turn, call, 'sessionNotFound', 'unknown')
+  else if (known === undefined) failCall(turn, call, 'sessionNotFound', 'unknown')
   else if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
   else awaitLeader(turn, group, call)
 }

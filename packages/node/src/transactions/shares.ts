@@ -15,7 +15,7 @@ import {
 import { routeRanges, shardOf, type ShardDescriptor, type ShardMap } from '@kvorum/placement'
 import type { Call } from '../calls/calls.js'
 import { shardOfGroup } from '../state/groupMachine.js'
-import { awaitsOracleMode, inOracleMode } from '../state/membership.js'
+import { awaitsOracleMode, inOracleMode, metaOf } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
 import { checkingShards, leasesToCheck } from './leaseRights.js'
 import type { ClientTransaction, Task } from './state.js'
@@ -59,7 +59,9 @@ export function sharesOf(state: NodeState, transaction: ClientTransaction): read
   const locks = new Map(routeRanges(state.shards, written).map(part => [part.shard, part.ranges]))
   const leases = [...leasesOf(task.op)]
   const { session: tag } = task
-  if (leases.length === 0 && tag === null)
+  // After a merge, other attempts of the write go straight to its only shard, and would not see an answer that the home saves later.
+  const needsHome = tag !== null && (locks.size > 1 || !isLendable(tag.session))
+  if (leases.length === 0 && !needsHome)
     return [...locks].map(([shard, own]) => ({
       group: shard.group,
       locks: own,
@@ -106,6 +108,11 @@ function sharesOfLend(
   return [home, ...borrowers].map(group => ({ group, locks: [], work }))
 }
 
+/** It will not vote before the merge has finished, and the merge cannot finish while the home locks a lease of its sessions. */
+const isBeingAbsorbed = (state: NodeState, group: GroupId): boolean =>
+  metaOf(state)?.merge?.right === group &&
+  (state.replicas.dissolved.has(group) || state.transactions.silent.has(group))
+
 function sharesOfRevoke(
   state: NodeState,
   { lease, home }: Extract<Task, { kind: 'revoke' }>,
@@ -115,6 +122,7 @@ function sharesOfRevoke(
   const ranges = shard?.leases.get(lease)?.elsewhere ?? []
   const parts = routeRanges(state.shards, ranges)
   if (parts.length === 0 || parts.some(part => part.shard.group === home)) return 'later'
+  if (parts.some(part => isBeingAbsorbed(state, part.shard.group))) return 'later'
   const work = { kind: 'revoke', lease, ranges } as const
   return [
     { group: home, locks: [], work },
