@@ -123,6 +123,7 @@ function proposeCalls(turn: Turn, group: Group): void {
   turn.touched.add(group)
   if (splits > 0) splitEntriesProposed(group, proposed.term, splits, proposed.index + calls.length - 1)
   calls.forEach((call, i) => {
+    if (call.request.kind === 'authFence') group.stamping.fenceIndex = proposed.index + i
     call.mayHaveEffect = true
     enterStage(call, 'replicate', turn.now)
     group.proposals.set(proposed.index + i, { term: proposed.term, call })

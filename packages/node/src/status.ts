@@ -7,7 +7,7 @@ import { isLearnerMember, leaderNode, leads, metaLeader, metaOf } from './state/
 import type { Group, NodeState } from './state/state.js'
 import { diskRoomLeft } from './store/diskRoom.js'
 import { isUnfilled } from './store/repairs.js'
-import { bytesHeld } from './upkeep/shardQuota.js'
+import { bytesHeld } from './state/shardQuota.js'
 
 /** What this node knows now, for Status, health and metrics. Copies only; nothing here changes anything. */
 export function statusOf(

@@ -14,6 +14,7 @@ import {
 import { encodeMetaCommand, rangesBetween, type AuthCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, pairs } from './requests.js'
+import { leadWith, ledBy } from './threeShards.js'
 
 /** Changes of users and roles while what they are about lies in several shards. */
 
@@ -174,4 +175,32 @@ t.test('a watch over several shards is made by what all of them know', async t =
   t.equal(outcome(cluster.ask(node, by(fence + 1, everywhere('1')))), 'done')
   cluster.until(() => node.watched.length === 3)
   t.match(node.watched[2], { kind: 'events', events: { length: 3 } })
+})
+
+void t.test(
+  "a shard's leader that is slow to apply a change does not serve reads by the old permissions",
+  async t => {
+    const cluster = guarded()
+    const [slow, other] = cluster.nodes as [MiniNode, MiniNode]
+    const old = fenceOf(cluster.leaderOf(0)!)
+    ledBy(cluster, slow)
+    leadWith(other, 0)
+    t.equal(outcome(cluster.ask(slow, by(old, everywhere('1')))), 'done')
+    cluster.run(200)
+    slow.diskDelay = 80
+    t.equal(outcome(cluster.ask(other, by(old, addUser('u')))), 'done')
+    t.equal(outcome(cluster.ask(slow, by(old, get(ALL)))), 'authOutdated')
+  },
+)
+
+void t.test('a member with a damaged log of one shard can lead changes', async t => {
+  const cluster = guarded()
+  for (const node of cluster.nodes) {
+    node.kill()
+    node.damagedLog = groupId(Number(node.id))
+    node.restart()
+    cluster.run(1_000)
+    leadWith(node, 0)
+    t.equal(outcome(cluster.ask(node, by(fenceOf(node), addUser(`u${node.id}`)))), 'done')
+  }
 })

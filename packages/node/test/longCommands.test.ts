@@ -22,8 +22,8 @@ const deleteAll: ClientRequest = {
 }
 
 /** A cluster with some keys, and a store that takes its time from now on. */
-function prepared(): { cluster: MiniCluster; node: MiniNode } {
-  const cluster = new MiniCluster(BOUND)
+function prepared(bound = BOUND): { cluster: MiniCluster; node: MiniNode } {
+  const cluster = new MiniCluster(bound)
   const node = leader(cluster)
   const ids = Array.from({ length: KEYS }, (_, i) => node.request(put(`key${i}`, 'v')))
   cluster.until(() => ids.every(id => node.results.has(id)))
@@ -165,4 +165,18 @@ t.test('a watch that wants no large revision is cancelled before it is read as a
   t.strictSame(seen(node, 1), [])
   t.match(told(node, 1).at(-1), { kind: 'canceled', compactRevision: 0 })
   t.notOk(told(node, 2).some(({ kind }) => kind === 'canceled'))
+})
+
+void t.test('no view opens in the middle of a command that became long after a flush', async t => {
+  const { cluster, node } = prepared({ longCommand: { ...BOUND.longCommand, rows: 600 } })
+  const id = node.request(deleteAll)
+  cluster.until(() => groupOf(node).applying.waiting)
+  cluster.run(node.storeDelay + 5)
+  node.state.flushing.wantSync = true
+  cluster.until(() => isHidden(node))
+  node.state.flushing.wantSync = true
+  cluster.run(20)
+  node.put({ kind: 'holdState', id: 1 })
+  cluster.until(() => node.held.length > 0)
+  t.ok(node.results.has(id))
 })

@@ -277,6 +277,8 @@ export class MiniNode {
 
   /** Its store was written by a release that left no proof. */
   storeInDoubt = false
+  /** Its next start finds the log of this group beyond repair. */
+  damagedLog: GroupId | null = null
 
   #created(bootstrap: Bootstrap): NodeState {
     return createNode(this.options, {
@@ -374,7 +376,7 @@ export class MiniNode {
         configs: entries.filter(({ kind }) => kind === 'config').map(({ index, data }) => ({ index, data })),
         entries,
         lastTime: entries.at(-1)?.time ?? 0,
-        corrupt: null,
+        corrupt: group === this.damagedLog ? 'a batch fails its checksum' : null,
       }
     })
   }

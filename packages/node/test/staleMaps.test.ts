@@ -1,8 +1,8 @@
 import t from 'tap'
-import { groupId, pointRange, utf8, type ClientRequest } from '@kvorum/model'
+import { groupId, pointRange, rangeOp, utf8, type ClientRequest } from '@kvorum/model'
 import { entriesTo, holdBack, isCommand, type HeldBack } from './heldBack.js'
 import { merge, metaOf, startsAt } from './merges.js'
-import { get, pairs, put, reply } from './requests.js'
+import { pairs, put, reply } from './requests.js'
 import { ledByFirst, puts, revisionOf, type Led } from './threeShards.js'
 
 /** A node whose map lacks a merge asks the merged shard about its left half only. */
@@ -26,8 +26,12 @@ function lockedInRightHalf(): Setting {
   return { ...led, map, end, revision: revisionOf(cluster.ask(other, puts('a', 'x'))) }
 }
 
-const aged = (key: string): ClientRequest =>
-  ({ ...get(pointRange(utf8(key))), maxAgeMs: 60_000 }) as ClientRequest
+const aged = (key: string, revision = 0): ClientRequest => ({
+  kind: 'read',
+  serializable: false,
+  maxAgeMs: 60_000,
+  op: rangeOp(pointRange(utf8(key)), { revision }),
+})
 
 void t.test('a read does not rely on a promise that was about other keys', async t => {
   const { cluster, third, map, end, revision } = lockedInRightHalf()
@@ -50,4 +54,17 @@ void t.test('a compaction waits for the transactions of the whole shard', async 
   for (const held of [map, end]) held.release()
   reply(third.resultOf(compaction))
   t.equal(shard.compactRevision, revision)
+})
+
+void t.test('a read at an acknowledged revision does not settle for an older question', async t => {
+  const { cluster, leader, third } = ledByFirst()
+  const entries = holdBack(cluster, entriesTo(third.id, 2))
+  reply(cluster.ask(leader, put('k', '1')))
+  third.request(aged('k'))
+  cluster.run(20)
+  const revision = revisionOf(cluster.ask(leader, put('k', '2')))
+  const read = third.request(aged('k', revision))
+  cluster.run(5)
+  entries.release()
+  t.same(pairs(third.resultOf(read)), [`k=2@${revision}`])
 })

@@ -1,9 +1,11 @@
 import { encodeShardCommand, groupId, utf8, type ClientRequest } from '@kvorum/model'
 import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
 import t from 'tap'
+import { holdBack } from './heldBack.js'
+import { split } from './merges.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, put, reply } from './requests.js'
-import { ledBy } from './threeShards.js'
+import { ledBy, ledByFirst } from './threeShards.js'
 
 /** Hashes and views of all shards of a node, at one revision. */
 
@@ -181,4 +183,22 @@ t.test('a hash begins again if a shard is split while it waits for another', asy
   made.until(() => node.results.has(asked))
   t.match(reply(node.results.get(asked)!), { hash })
   t.equal(node.state.hashes, 0)
+})
+
+void t.test('a view accounts for a shard that was split off while it waited', async t => {
+  const limits = { snapshotEntries: 20, catchUpEntries: 5 }
+  const { cluster: made, leader, third } = ledByFirst({ replicas: 3, limits })
+  made.isLost = (parcel, to) => to === third.id && parcel.kind === 'raft' && parcel.group === 2
+  made.ask(leader, put('m', '1'))
+  third.put({ kind: 'holdState', id: 1 })
+  made.until(() => third.state.standings.length > 0)
+  made.ask(leader, split('k'))
+  for (let count = 0; count < 100; count++) made.ask(leader, put('i', '1'))
+  made.isLost = () => false
+  holdBack(made, parcel => parcel.kind === 'snapshotPull' && parcel.group === 4)
+  made.until(() => third.held.length > 0)
+  t.match(
+    third.held[0]!.shards?.find(({ group }) => group === 4),
+    { here: false },
+  )
 })

@@ -286,6 +286,8 @@ function waitsForRight(turn: Turn, group: Group, pending: Pending): boolean {
 export function driveHidden(turn: Turn, group: Group): void {
   const hidden = hiddenCommand(group)
   if (hidden === null || group.quarantined !== null) return
+  // The next batch has to record that the store holds a part of a command.
+  turn.state.flushing.dirty.add(group)
   lookForPublication(turn, group, hidden)
   if (mayShow(hidden)) {
     const { applying } = group
@@ -468,7 +470,9 @@ function answerProposal(
     return
   }
   if (outcome.kind === 'wait') {
-    if (!call.done) waitForLocks(turn, group, call, outcome.behind)
+    // The prepare of an expiry is good only in the term that saw the lease expire.
+    if (term !== group.ledTerm) proposalLost(turn, group, call)
+    else if (!call.done) waitForLocks(turn, group, call, outcome.behind)
     return
   }
   const isOracle = group.machine.revisions.mode.kind === 'oracle'

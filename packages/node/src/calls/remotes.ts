@@ -88,7 +88,9 @@ function retrySoon({ state, now }: Turn, { misses }: Remote): void {
 
 /** What a node answered to a request for a shard elsewhere. */
 export function noteRemote(state: NodeState, group: GroupId, node: NodeId, leads: boolean): void {
-  if (!isReadElsewhere(state, group) && !isMissing(state, group) && !mayHaveLeft(state, group)) return
+  const isDamaged = (state.groups.get(group)?.quarantined ?? null) !== null
+  if (!isDamaged && !isReadElsewhere(state, group) && !isMissing(state, group) && !mayHaveLeft(state, group))
+    return
   const remote = remoteOf(state, group)
   if (leads) {
     remote.leader = node

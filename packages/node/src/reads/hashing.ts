@@ -52,13 +52,7 @@ function hashAllKeys(turn: Turn, call: Call, revision: Revision): void {
     return
   }
   state.hashes++
-  standAtCurrent(turn, call.due, (later, at, shards) => {
-    if (at !== null && !call.done && shards.length !== state.shards.shards.length) {
-      // A shard was split meanwhile, and nothing has waited for its right half.
-      state.hashes--
-      hashAllKeys(later, call, revision)
-      return
-    }
+  standAtCurrent(turn, call.due, (later, at) => {
     if (at !== null && !call.done && revision <= at.revision && hashStanding(later, call, at, revision))
       return
     state.hashes--

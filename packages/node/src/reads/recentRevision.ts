@@ -53,15 +53,12 @@ export function answersRecently(turn: Turn, call: Call): boolean {
   if (request.kind !== 'read' || request.maxAgeMs === undefined) return false
   const { now, state } = turn
   const { recent } = state
-  const parts = partsOf(turn, call)
-  const groups = parts.map(({ shard }) => shard.group)
+  const groups = routeRanges(state.shards, rangesOf(request.op)).map(({ shard }) => shard.group)
   if (groups.length === 0) return false
   for (const group of groups) recent.used.set(group, now)
   const { found } = recent
   const notBefore = now - request.maxAgeMs
-  const isNewEnough =
-    found !== null && found.askedAt > notBefore && found.at.revision >= revisionOf(request.op)
-  if (isNewEnough && covers(found, parts)) {
+  if (found !== null && found.askedAt > notBefore && canAnswer(turn, found, call)) {
     if (isDueAgain(turn, recent.askedAt, request.maxAgeMs)) askAgain(turn)
     readStanding(turn, call, found.at, found.indices, now - found.askedAt)
     return true
@@ -73,13 +70,12 @@ export function answersRecently(turn: Turn, call: Call): boolean {
   return true
 }
 
-type Parts = ReturnType<typeof routeRanges>
-
-const partsOf = ({ state }: Turn, { request }: Call): Parts =>
-  request.kind === 'read' ? routeRanges(state.shards, rangesOf(request.op)) : []
-
-const covers = ({ ranges }: Found, parts: Parts): boolean =>
-  parts.every(({ shard: { group, range } }) => ranges.has(group) && rangeCovers(ranges.get(group)!, range))
+const canAnswer = ({ state }: Turn, { at, ranges }: Found, { request }: Call): boolean =>
+  request.kind === 'read' &&
+  at.revision >= revisionOf(request.op) &&
+  routeRanges(state.shards, rangesOf(request.op)).every(
+    ({ shard: { group, range } }) => ranges.has(group) && rangeCovers(ranges.get(group)!, range),
+  )
 
 function askAgain(turn: Turn): Question {
   const { state, now: askedAt } = turn
@@ -108,7 +104,7 @@ function askAgain(turn: Turn): Question {
       }
       if (askedAt > (recent.found?.askedAt ?? -Infinity)) recent.found = found
       for (const call of calls) {
-        if (covers(found, partsOf(later, call)))
+        if (canAnswer(later, found, call))
           readStanding(later, call, at, indices, Math.max(call.arrived - askedAt, 0))
         else readAtOneRevision(later, call)
       }

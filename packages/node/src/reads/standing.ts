@@ -130,9 +130,10 @@ export function driveStandings(turn: Turn): void {
   const standings = state.standings
   state.standings = []
   for (const standing of standings) {
-    if (turn.now < standing.due && wasMerged(state, standing))
+    const isOutdated = wasMerged(state, standing) || wasSplit(state, standing)
+    if (isOutdated && turn.now < standing.due)
       standAtCurrent(turn, standing.due, standing.reached, standing.among)
-    else if (isThere(state, standing)) standing.reached(turn, standing.at, standing.shards)
+    else if (!isOutdated && isThere(state, standing)) standing.reached(turn, standing.at, standing.shards)
     else if (turn.now >= standing.due || isLost(state, standing)) standing.reached(turn, null, [])
     else state.standings.push(standing)
   }
@@ -140,6 +141,10 @@ export function driveStandings(turn: Turn): void {
 
 const wasMerged = (state: NodeState, { shards }: Standing): boolean =>
   shards.some(({ group }) => state.replicas.dissolved.has(group) || isAbsorbed(state, group))
+
+/** Nothing has waited for the right half. */
+const wasSplit = (state: NodeState, { shards, among }: Standing): boolean =>
+  among === null && shards.length !== state.shards.shards.length
 
 function isThere(state: NodeState, { shards }: Standing): boolean {
   return shards.every(({ group, index }) => {

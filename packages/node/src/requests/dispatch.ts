@@ -334,6 +334,7 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   if (group.quarantined !== null) {
     // A shard's leader that is refused revisions asks again at once, so a refusal here would never let the turn end.
     if (call.request.kind === 'oracle' && call.origin.kind === 'own') sendToLeader(turn, group, call)
+    else if (call.request.kind === 'authFence') placeElsewhere(turn, group.id, call)
     else failCall(turn, call, 'quarantined', 'notApplied', group.quarantined)
     return
   }
@@ -398,6 +399,9 @@ const isFilling = ({ id, machine }: Group): boolean => id !== META_GROUP && mach
 
 /** This replica can neither answer the call nor say who leads. A hash is always of the asked node's own rows. */
 function looksForLeader({ state }: Turn, group: Group, call: Call): boolean {
+  // Every change of the meta group waits for the fences.
+  if (call.request.kind === 'authFence')
+    return group.quarantined !== null || (group.isDropped && isElsewhere(state, group.id))
   if (!isAsked(call) || call.request.kind === 'hashKv' || !isElsewhere(state, group.id)) return false
   return group.isDropped || (isFilling(group) && leaderNode(group) === null)
 }
@@ -445,7 +449,7 @@ function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
   }
   call.borrows = leaseToBorrow(group, call)
   if (lacksLease(turn.state, group, call)) return borrowLease(turn, group, call)
-  const guarded = refusedByGuard(group, call, turn.state.options.limits)
+  const guarded = refusedByGuard(turn.state, group, call)
   if (guarded !== null) {
     refuseWrite(turn, group, call, { ok: false, error: guarded })
     return

@@ -1,6 +1,8 @@
-import type { ClientResult, Millis } from '@kvorum/model'
+import { isOfSession, type ClientResult, type Millis } from '@kvorum/model'
 import { finishCall, type Call } from '../calls/calls.js'
+import { awaitLeader } from '../calls/stages.js'
 import { metaOf } from '../state/membership.js'
+import { isQuotaBehind } from '../state/shardQuota.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { noticeNoSpace } from './guard.js'
 
@@ -16,6 +18,11 @@ export interface SpaceRefusal {
 
 export function refuseWrite(turn: Turn, group: Group, call: Call, refusal: Refusal): void {
   const { alarms, options } = turn.state
+  if (refusal.error.code === 'noSpace' && isQuotaBehind(turn.state, group) && !isSaved(call)) {
+    call.mayHaveEffect = false
+    call.stamp = null
+    return awaitLeader(turn, group, call)
+  }
   if (!noticeNoSpace(turn, group, refusal.error.code) || hasAlarm(turn.state)) {
     finishCall(turn, call, refusal)
     return
@@ -23,6 +30,10 @@ export function refuseWrite(turn: Turn, group: Group, call: Call, refusal: Refus
   call.mayHaveEffect = false
   alarms.refused.push({ call, refusal, until: turn.now + options.electionTimeoutMs * 2 })
 }
+
+/** A session keeps the refusal of a write that was in the log. */
+const isSaved = ({ request, mayHaveEffect }: Call): boolean =>
+  mayHaveEffect && request.kind === 'write' && isOfSession(request.command)
 
 /** Part of the duties, and of every change of alarms. */
 export function tellRefused(turn: Turn): void {

@@ -58,6 +58,8 @@ export interface Stamping {
   ending: readonly TransactionId[]
   /** When revisions were last asked for. */
   askedAt: number
+  /** Of the last change of permissions proposed in this term. A follower may acknowledge it before it is applied here. */
+  fenceIndex: Index
 }
 
 export const createStamping = (): Stamping => ({
@@ -67,6 +69,7 @@ export const createStamping = (): Stamping => ({
   splits: { term: 0, entries: 0, last: 0 },
   ending: [],
   askedAt: 0,
+  fenceIndex: 0,
 })
 
 /** This node leads the shard, or the shard that it leads has left dense mode. */
@@ -82,6 +85,7 @@ export function beginStamping(group: Group): void {
 export function endStamping(turn: Turn, group: Group): void {
   const { revisions, stamping } = group
   group.revisions = null
+  stamping.fenceIndex = 0
   if (revisions === null) return
   for (const [, call] of stamping.writes.entries()) call.stamp = null
   for (const { write } of retire(revisions)) {
@@ -254,12 +258,15 @@ export function splitEntryApplied(turn: Turn, group: Group, term: Term): void {
   turn.touched.add(group)
 }
 
-/** Its entry was not carried out. One that this leadership stamped is queued again by now. */
+/**
+ * Its entry was not carried out. One that this leadership stamped is queued again by now. If the leader has just stepped down,
+ * `endStamping` hands that queue over, so the call must not be handed over here too.
+ */
 export function writeAgain(turn: Turn, group: Group, call: Call): void {
   const wasStamped = call.stamp !== null
   call.stamp = null
   call.mayHaveEffect = false
-  if (group.revisions === null || !leads(group)) awaitLeader(turn, group, call)
+  if (group.revisions === null) awaitLeader(turn, group, call)
   else if (!wasStamped) queueForRevision(turn, group, call)
 }
 
@@ -284,6 +291,7 @@ export function queueResolve(
 export function driveResolves(turn: Turn, group: Group): void {
   if (group.revisions === null || group.revisions.resolves.length === 0) return
   forgetEnded(group, group.revisions)
+  if (group.machine.applied < group.stamping.fenceIndex) return
   const { leader, resolved } = settleResolves(
     group.revisions,
     group.machine.revisions.transactions,

@@ -285,7 +285,7 @@ function choose(turn: Turn, running: Running, revision: Revision): void {
   const { task } = running.work
   if (task.kind !== 'op') {
     running.chosen = { branches: [], revision }
-    advance(turn, running, revisionArrived(running.coordinator, revision))
+    commit(turn, running)
     return
   }
   const { op } = task
@@ -298,7 +298,7 @@ function choose(turn: Turn, running: Running, revision: Revision): void {
   }
   running.chosen = { branches, revision }
   if (!asksForData(op)) {
-    advance(turn, running, revisionArrived(running.coordinator, revision, branches))
+    commit(turn, running)
     return
   }
   for (const part of running.parts.values()) readPart(turn, running, part)
@@ -320,8 +320,15 @@ function readPart(turn: Turn, running: Running, part: RunningPart): void {
     }
     part.answers = reply.answers
     if ([...running.parts.values()].some(({ answers }) => answers === null)) return
-    advance(later, running, revisionArrived(running.coordinator, chosen.revision, chosen.branches))
+    commit(later, running)
   })
+}
+
+/** A call that was canceled earlier in this turn has been told that it had no effect. */
+function commit(turn: Turn, running: Running): void {
+  const { work, coordinator, chosen } = running
+  if (work.call.done) refused(turn, running, refuse('canceled').error)
+  else advance(turn, running, revisionArrived(coordinator, chosen!.revision, chosen!.branches))
 }
 
 /**

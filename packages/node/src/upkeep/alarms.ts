@@ -8,7 +8,7 @@ import { routeCall } from '../requests/dispatch.js'
 import type { SpaceRefusal } from '../requests/spaceRefusals.js'
 import { leads, metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
-import { bytesHeld, quotaLeft, ROOMY_SHARE } from './shardQuota.js'
+import { bytesHeld, quotaLeft, ROOMY_SHARE } from '../state/shardQuota.js'
 
 /**
  * Alarms are state of the meta group. Data shards refuse by a copy of it in their own logs, the guard: the leader
@@ -73,7 +73,7 @@ function driveGuard(turn: Turn, group: Group, held: number): void {
   if (shard === null || installing || alarms === null || !leads(group)) return
   const guard: Guard = {
     version: alarms.version,
-    quota: quotaLeft(turn.state.options.maintenance.quotaBytes, held, shard),
+    quota: quotaLeft(turn.state, held, shard),
     noSpace: hasAlarm(alarms, 'noSpace'),
     corrupt: hasAlarm(alarms, 'corrupt'),
   }
@@ -118,13 +118,14 @@ export function tendAlarms(turn: Turn, share: Iterable<Group>): void {
 
 /** The leader of the meta group for all, where it has all shards; else each member for itself: its own store is full. */
 function disarmByItself(turn: Turn): void {
-  const { options, groups, shards } = turn.state
+  const { options, groups, shards, roster } = turn.state
   const { autoDisarmNoSpace, quotaBytes } = options.maintenance
   const meta = groups.get(META_GROUP)
   if (!autoDisarmNoSpace || meta === undefined || !isRoomy(turn.state, quotaBytes)) return
   const judgesAll = leads(meta) && shards.shards.every(({ group }) => groups.has(group))
   for (const alarm of alarmsOf(turn.state)?.active ?? []) {
-    const isJudged = judgesAll || alarm.member === options.self
+    const isOrphan = leads(meta) && roster.removed.some(id => id === alarm.member)
+    const isJudged = judgesAll || isOrphan || alarm.member === options.self
     if (alarm.alarm === 'noSpace' && isJudged) changeOwnAlarm(turn, 'clear', alarm)
   }
 }

@@ -7,7 +7,7 @@ import { leads, mayUse } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { takeReadView } from '../store/readView.js'
 import { runTask } from '../store/tasks.js'
-import { bytesHeld, ROOMY_SHARE } from './shardQuota.js'
+import { bytesHeld, ROOMY_SHARE } from '../state/shardQuota.js'
 
 /**
  * A split gives each half of a shard half of the bytes that the quota counts. The half that really has less keeps bytes that no

@@ -66,7 +66,8 @@ export async function openShards(
     const shards: OpenShard[] = []
     for (const shard of meta.shards.shards) {
       const machine = await run(loadMachine({ ...shard, checksum }))
-      if (machine === null) throw new HeldStateLost(`shard ${shard.group} was split off or merged meanwhile`)
+      if (machine === null || machine.installing)
+        throw new HeldStateLost(`shard ${shard.group} was split off or merged meanwhile`)
       assert(machine.applying === 0, () => 'the held state has whole shards')
       shards.push({ machine, run })
     }
