@@ -195,6 +195,7 @@ function take(it: Turn, input: Input): void {
       logRead(it, input.group, input.entries)
       return
     case 'logDamaged':
+      logRead(it, input.group, [])
       withGroup(it, input.group, group => quarantine(it, group, input.problem))
       return
     case 'request':
@@ -321,7 +322,7 @@ type Relayed = Extract<Parcel, { kind: 'relayed' }>
 /** Also of a replica that has gone meanwhile: it may come back, and waits for no other answer. */
 function logRead(it: Turn, id: GroupId, entries: readonly Entry[]): void {
   const group = it.state.groups.get(id) ?? it.state.replicas.retired.get(id)?.group
-  if (group?.raft == null) return
+  if (group?.raft?.fetch.out !== true) return
   step(group.raft, { kind: 'fetched', entries })
   if (it.state.groups.has(id)) it.touched.add(group)
 }

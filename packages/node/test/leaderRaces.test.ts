@@ -3,9 +3,9 @@ import { decodeReply, groupId, pointRange, utf8 } from '@kvorum/model'
 import type { Input } from '@kvorum/node'
 import type { MiniNode } from './miniCluster.js'
 import { ALL, get, pairs, put, reply } from './requests.js'
-import { ledByFirst, locks, puts } from './threeShards.js'
+import { leadWith, ledByFirst, locks, puts, revisionOf } from './threeShards.js'
 
-/** Two inputs arrive in one turn, so the second meets a node that has not settled the first. */
+/** Inputs that meet a node just as its leadership or a call changes. */
 
 const isVoteRequest = (input: Input): boolean =>
   input.kind === 'parcels' &&
@@ -54,3 +54,22 @@ void t.test('a transaction that is canceled just before its revision arrives doe
   cluster.until(() => locks(cluster) === 0)
   t.same(pairs(cluster.ask(other, get(ALL))), [])
 })
+
+void t.test(
+  'a new leader serves rows for a snapshot file only when it has applied what the old one had',
+  async t => {
+    const { cluster, leader, other } = ledByFirst()
+    const { id: group, range } = leader.state.groups.get(groupId(2))!
+    other.storeDelay = 60
+    const revision = revisionOf(cluster.ask(leader, put('k', '1')))
+    leadWith(other, group)
+    const rows = cluster.ask(other, {
+      kind: 'rows',
+      group,
+      range: range!,
+      index: 0,
+      need: { gets: [], scans: [] },
+    })
+    t.equal(revisionOf(rows), revision)
+  },
+)

@@ -175,10 +175,13 @@ function serveReadsAt(turn: Turn, group: Group): void {
 
 /**
  * A lease is kept alive only by a leader that knows of every revocation in the log: one that has applied an entry of
- * its own term proposed all that came behind it. An earlier leader's may be the long command itself.
+ * its own term proposed all that came behind it. An earlier leader's may be the long command itself. That leader may also have served
+ * rows from further into the command.
  */
 const maySeeBefore = (group: Group, { request }: Call): boolean =>
-  request.kind !== 'leaseKeepAlive' || group.leases?.armed === true
+  request.kind === 'rows'
+    ? group.machine.appliedTerm === group.ledTerm
+    : request.kind !== 'leaseKeepAlive' || group.leases?.armed === true
 
 function serve(turn: Turn, group: Group, call: Call): void {
   if (call.done) return

@@ -14,8 +14,8 @@ const ROWS_BYTES_MAX = LIMITS.frameBytesMax - LIMITS.requestOverheadBytes
 
 /**
  * Rows of a shard for a node that has no replica of it, and makes a hash or a snapshot file of all shards (standing.ts).
- * What it asked for first is applied here. Rows hold versions, so all of what it may read at its revision is there, until
- * it is compacted: the answer says how far that is.
+ * Rows hold versions, so all of what it may read at its revision is there, until it is compacted: the answer says how far that is.
+ * Each page is a linearizable read. If a new leader showed an older state, a version that has moved between tables would be missed.
  */
 export function serveRows(
   turn: Turn,

@@ -28,6 +28,10 @@ export const isServedByOther = ({ groups }: NodeState, range: KeyRange, besides:
     other => other.id !== besides && hasState(other) && rangesOverlap(other.machine.shard!.range, range),
   )
 
+/** Older releases could leave a mark in the store that names keys which have gone to another replica since. */
+export const keysToClear = (state: NodeState, range: KeyRange, group: GroupId): KeyRange =>
+  isServedByOther(state, range, group) ? NO_KEYS : range
+
 /** Every replica in the store has been found and loaded. */
 export const areClaimsKnown = ({ dormant, groups }: NodeState): boolean =>
   dormant.search !== 'running' && [...groups.values()].every(isLoaded)

@@ -55,6 +55,7 @@ export const emptyGroup = (
   installing: null,
   waitingOffer: null,
   cleared: null,
+  hasBegunInstall: false,
   splitUnsynced: false,
   quarantined: null,
   repairs: createRepairs(),

@@ -14,7 +14,8 @@ export interface WaitingOffer {
 }
 
 export function snapshotOffered(turn: Turn, group: Group, offer: SnapshotOffer): void {
-  if (group.installing !== null) return
+  // The replica may have been closed in the turn that brought the offer.
+  if (group.installing !== null || turn.state.groups.get(group.id) !== group) return
   const waits = group.id !== META_GROUP && freePlaces(turn.state) <= 0
   group.waitingOffer = waits ? { offer, term: group.raft!.term } : null
   if (!waits) beginInstall(turn, group, offer)

@@ -8,6 +8,7 @@ import {
 } from '@kvorum/model'
 import {
   CorruptRecordError,
+  finishInstall,
   overlayPut,
   readRetired,
   retiredKey,
@@ -27,7 +28,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { leaveWatchers, suspendWatchers } from '../watch/watchers.js'
-import { NO_KEYS, reclaimRange } from './claims.js'
+import { areClaimsKnown, keysToClear, NO_KEYS, reclaimRange } from './claims.js'
 import { noticeDropped } from './dropped.js'
 import { leadershipLost } from './leadership.js'
 import type { Retired } from './replicaRecords.js'
@@ -78,7 +79,8 @@ function bring(turn: Turn, id: GroupId): void {
   const before = state.replicas.retired.get(id)
   if (before === undefined || before.phase === 'clearing') return
   state.replicas.retired.delete(id)
-  overlayPut(state.overlay, unmarkRetired(id))
+  // An install that was cut short has left its mark, with keys that may be another replica's by now.
+  for (const row of [...finishInstall(id), unmarkRetired(id)]) overlayPut(state.overlay, row)
   const { group } = before
   if (group === null) return
   note(turn, 'info', 'A shard replica is assigned to this node again', { group: id })
@@ -89,18 +91,23 @@ function bring(turn: Turn, id: GroupId): void {
   if (state.admission.admitted) stepGroup(turn, group, { kind: 'admitted' })
 }
 
-/** Nothing has come here, and nothing is on its way. */
+/** It has neither a state nor a log, and nothing is on its way. */
 const isEmpty = ({ machine, installing, raft }: Group): boolean =>
   machine.installing && installing === null && raft !== null && raft.lastIndex === 0
+
+/** Of a snapshot that was cut short, before the last start or since. */
+const mayHaveRows = ({ machine, hasBegunInstall, rangeLost }: Group): boolean =>
+  machine.shard !== null || hasBegunInstall || rangeLost
 
 function retire(turn: Turn, group: Group): void {
   const { state } = turn
   const { id } = group
-  const wasEmpty = isEmpty(group) && !group.rangeLost
+  const wasEmpty = isEmpty(group) && !mayHaveRows(group)
   if (!reclaimRange(state, group)) return
   // A split may have made it smaller since it came here.
-  const range = group.machine.shard?.range ?? group.range
-  if (id === META_GROUP || range === null) return
+  const claimed = group.machine.shard?.range ?? group.range
+  if (id === META_GROUP || claimed === null) return
+  const range = keysToClear(state, claimed, id)
   note(turn, 'info', 'A shard replica moved to another node: deleting its data here', { group: id })
   const hasAllVersions = hasState(group)
   closeReplica(turn, group)
@@ -170,7 +177,8 @@ function clear(turn: Turn, group: GroupId, retired: Retired, hasAllVersions: boo
 function readMarks(turn: Turn, meta: MetaState): void {
   const { state } = turn
   const { replicas } = state
-  if (replicas.marks === 'reading') return
+  // A group that is still loading may turn out to be nothing but such a mark.
+  if (replicas.marks === 'reading' || !areClaimsKnown(state)) return
   replicas.marks = 'reading'
   // Also of shards that are no longer on the map, because they were merged.
   const all = Array.from({ length: meta.nextGroup - 1 }, (_, at) => groupId(at + 1))
@@ -198,9 +206,10 @@ function readMarks(turn: Turn, meta: MetaState): void {
 }
 
 /** Null: the mark is damaged. The search of the store finds such a replica, and starts it without a state. */
-function retiredBy({ options }: NodeState, group: GroupId, mark: Uint8Array): Retired | null {
+function retiredBy(state: NodeState, group: GroupId, mark: Uint8Array): Retired | null {
   try {
-    return { group: null, ...readRetired(group, mark, options.checksum) }
+    const { phase, range } = readRetired(group, mark, state.options.checksum)
+    return { group: null, phase, range: phase === 'gone' ? range : keysToClear(state, range, group) }
   } catch (error) {
     if (error instanceof CorruptRecordError) return null
     throw error

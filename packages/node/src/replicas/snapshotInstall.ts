@@ -35,7 +35,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync, isWhole } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { restartWatchers, suspendWatchers } from '../watch/watchers.js'
-import { isTaken, mayClaimMore, reclaimRange } from './claims.js'
+import { isTaken, keysToClear, mayClaimMore, reclaimRange } from './claims.js'
 import { installs } from './replicaRecords.js'
 
 /**
@@ -78,6 +78,8 @@ export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): vo
   const { quarantined, rangeLost } = group
   const hasAllVersions = hasState(group) || (quarantined === null && group.cleared !== null)
   if (!reclaimRange(turn.state, group)) return
+  group.range &&= keysToClear(turn.state, group.range, group.id)
+  group.hasBegunInstall = true
   // The damaged row may have been this mark, which clearing leaves alone.
   if (rangeLost) overlayPut(turn.state.overlay, unmarkRetired(group.id))
   const why = quarantined === null ? 'is behind the purged log, or has no data' : 'is damaged'

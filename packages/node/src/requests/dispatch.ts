@@ -360,11 +360,11 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   else if (asksAround(turn, group, call)) placeElsewhere(turn, group.id, call)
   else if (!leads(group)) sendToLeader(turn, group, call)
   else if (request.kind === 'sessionOpen' && mayBeLentSoon(turn)) turn.state.levels.unlent.push(call)
-  else if (request.kind === 'leaseKeepAlive' || request.kind === 'leaseTimeToLive')
+  else if (request.kind === 'leaseKeepAlive' || request.kind === 'leaseTimeToLive' || request.kind === 'rows')
     queueRead(turn, group, call)
   else if (asksForUnknownSession(group, request)) queueRead(turn, group, call)
   else if (request.kind === 'oracle') queueForOracle(turn, group, call, request.ask)
-  else if (request.kind === 'transactionRead' || request.kind === 'history' || request.kind === 'rows')
+  else if (request.kind === 'transactionRead' || request.kind === 'history')
     readAt(turn, group, call, request.index)
   else if (request.kind === 'follow') queueFollow(turn, group, call)
   else {
