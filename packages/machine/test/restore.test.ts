@@ -224,6 +224,11 @@ t.test('a key that etcd has deleted and put again in one revision outlives a com
     const source = createShard()
     Object.assign(source.machine, { revision: 6, applied: 1, appliedTerm: 1 })
     const shard = restored(source, [put(2, 0, 2, 1), deletion, put(3, 1, 3, 1), put(6, 0, 3, 2)], pageRows)
+    t.strictSame(
+      backup(restored(shard, backup(shard), pageRows)),
+      backup(shard),
+      'its own backup can be restored',
+    )
     shard.log = [EMPTY]
     execute(shard, { kind: 'compact', revision: 5 })
     purge(shard)

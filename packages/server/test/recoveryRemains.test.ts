@@ -191,3 +191,18 @@ t.test('a decision that a better log has replaced does not count', async t => {
   const better = member(2, logOf(1, [prepare('a-key')], 3), EMPTY)
   t.same(await finished(member(1, logOf(1, COMMITTED), PREPARED), better), { revision: 1, undecided: 1 })
 })
+
+t.test('a commit counts that only another shard of the transaction has heard of', async t => {
+  const end = encodeShardCommand({
+    kind: 'end',
+    id: ID,
+    outcome: { kind: 'commit', revision: 10, branches: [] },
+  })
+  const { replicas } = await readRemains([
+    member(1, logOf(1, [prepare('a-key')]), logOf(2, [prepare('x-key'), end])),
+  ])
+  const parts = chooseParts(replicas, [])
+  const primary = parts[0]!.replica!
+  t.equal(await finishTransactions(primary, parts, replicas), 0)
+  t.equal(primary.shard.revision, 10)
+})

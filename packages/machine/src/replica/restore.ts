@@ -141,10 +141,10 @@ function problemOf(restore: Restore, change: NumberedChange, old: KeyValue | nul
   const compacted = revision <= restore.machine.compactRevision
   if (kind === 'delete') return old === null && !compacted ? `${where} deletes a key that is not there` : null
   if (kv.mod !== revision) return `${where} holds a key of revision ${kv.mod}`
+  // Also in place of an older version; see `takeBackDeletion`.
+  const isNew = kv.version === 1 && kv.create === revision
   const follows =
-    old === null
-      ? compacted || (kv.version === 1 && kv.create === revision)
-      : kv.version === old.version + 1 && kv.create === old.create
+    isNew || (old === null ? compacted : kv.version === old.version + 1 && kv.create === old.create)
   const possible = kv.version >= 1 && kv.create >= 1 && kv.create <= revision
   return follows && possible ? null : `${where} holds a version of a key that does not follow the one before`
 }

@@ -15,8 +15,7 @@ export async function finishTransactions(
   let undecided = 0
   for (const { id, primary } of replica.transactions.prepared) {
     const decider = parts.find(part => part.replica?.group === primary)
-    const copies = replicas.filter(({ group }) => group === primary)
-    const decision = decisionOf(id, copies, decider?.replica ?? null)
+    const decision = decisionOf(id, replicas, decider?.replica ?? null)
     if (decision !== undefined)
       await replica.append(encodeShardCommand({ kind: 'end', id, outcome: decision.outcome }))
     else if (decider?.hasAllEntries !== true) undecided++
@@ -24,15 +23,15 @@ export async function finishTransactions(
   return undecided
 }
 
-/** The best copy may have forgotten what an older one still has. But only its own uncommitted entries are kept. */
+/** The best copy may have forgotten what an older one, or another shard, still has. But only its own uncommitted entries are kept. */
 function decisionOf(
   id: TransactionId,
-  copies: readonly Replica[],
+  replicas: readonly Replica[],
   best: Replica | null,
 ): Decision | undefined {
   const isIt = (decision: Decision): boolean => sameTransaction(decision.id, id)
   return (
     best?.decisions.find(isIt) ??
-    copies.map(({ decisions }) => decisions.find(isIt)).find(decision => decision?.isCommitted)
+    replicas.map(({ decisions }) => decisions.find(isIt)).find(decision => decision?.isCommitted)
   )
 }

@@ -89,7 +89,11 @@ export class Replica {
       if (absorbed !== null) pending.right = await others.take(absorbed, isCommitted)
       if (absorbed !== null && pending.right === null) return false
       const right = await this.#apply(pending)
-      if (pending.command?.kind === 'decide') this.#noteDecision(pending.command.id, isCommitted)
+      const { command } = pending
+      if (command?.kind === 'decide') this.#noteDecision(command.id, isCommitted)
+      // It is sent only after the decision was committed.
+      if (command?.kind === 'end' && command.outcome.kind === 'commit')
+        this.decisions.push({ id: command.id, outcome: command.outcome, isCommitted: true })
       if (isCommitted) this.#noteCommitted()
       if (right !== null) others.add(new Replica(this.survivor, right, isCommitted ? null : this))
     }
