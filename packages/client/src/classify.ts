@@ -36,10 +36,9 @@ const TURNED_DOWN: ReadonlySet<number> = new Set([
   Status.UNAUTHENTICATED,
 ])
 
-/** Refusals under other statuses of which the same is known... */
+/** Refusals under other statuses of which the same is known (not `noSpace`: etcd may apply the write that exceeds its quota)... */
 const TURNED_DOWN_CODES: ReadonlySet<ErrorCode> = new Set([
   'learner',
-  'noSpace',
   'quotaExceeded',
   'diskFull',
   'tooManyLeases',

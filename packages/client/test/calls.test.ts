@@ -201,7 +201,6 @@ t.test('a write that was turned down says so, by a stable code', async t => {
   for (const [code, details, expected] of [
     [status.INVALID_ARGUMENT, 'etcdserver: key is not provided', 'ERR_KV_EMPTY_KEY'],
     [status.NOT_FOUND, 'etcdserver: requested lease not found', 'ERR_KV_LEASE_NOT_FOUND'],
-    [status.RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded', 'ERR_KV_NO_SPACE'],
     [
       status.RESOURCE_EXHAUSTED,
       `${ERRORS.quotaExceeded.text}: user:ann has 5 of 5 keys`,

@@ -302,3 +302,15 @@ t.test('two clients that were given the same session id do not use the same sequ
   }
   t.equal(tags.size, 6)
 })
+
+t.test('a session is left to expire once a shard has been too full for its write', async t => {
+  const clock = skipping()
+  const full = { code: status.RESOURCE_EXHAUSTED, details: ERRORS.tooManyRequests.text }
+  const { db, fake } = await rigged(t, [full], { clock, retry: { attemptsMax: 1 } })
+  await t.rejects(db.put('k', 'v'), { code: 'ERR_KV_TOO_MANY_REQUESTS' })
+  for (const pause of [0, 25_000, 10_000]) {
+    clock.skipped += pause
+    await db.put('k', 'v')
+  }
+  t.same([fake.count(RENEW), fake.count(OPEN)], [0, 2])
+})

@@ -129,3 +129,16 @@ t.test('a server that refuses a request in the same words has not applied it', a
     outcome: 'notApplied',
   })
 })
+
+t.test('etcd may have applied the write that ran out of space, and recipes do not repeat it', async t => {
+  const { server, db } = await start(t, { exactlyOnce: false })
+  server.unary(PUT, () => ({
+    code: status.RESOURCE_EXHAUSTED,
+    details: 'etcdserver: mvcc: database space exceeded',
+  }))
+  await t.rejects(
+    again(db, () => db.put('k', 'v'), undefined),
+    { code: 'ERR_KV_NO_SPACE', outcome: 'unknown' },
+  )
+  t.equal(server.count(PUT), 1)
+})

@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js'
 import { codec, pb, type Init } from '@kvorum/protocol'
 import t, { type Test } from 'tap'
 import { connect, KvorumError, type ConnectOptions, type KvorumClient } from '@kvorum/client'
@@ -338,3 +339,12 @@ for (const limit of ['grpc.max_receive_message_length', 'grpc.max_send_message_l
       await (await clientOf(t, [server], { channelOptions: { [limit]: bytes } })).put('k', 'v')
     t.equal(asked().length, 2)
   })
+
+t.test('a list of instances fails if both of its reads are denied in one message', async t => {
+  const { heard, db } = await piped(t)
+  const first = db.instances('api').next()
+  await until(() => heard.calls.length === 2, 'both are there')
+  const denied = { code: status.PERMISSION_DENIED, details: 'etcdserver: permission denied' }
+  heard.streams.at(-1)!.write({ answers: heard.calls.map(({ number }) => ({ number, ...denied })) })
+  await t.rejects(first, { code: 'ERR_KV_PERMISSION_DENIED' })
+})

@@ -126,6 +126,8 @@ class OnceChannel implements Channel {
           if (!(error instanceof KvorumError) || JUDGED.has(error.code)) throw error
           // Servers send a write on to each other more than once: nobody can tell whether it was carried out before.
           if (SESSION_GONE.has(error.code)) session.lease.gone()
+          // A shard that is full of saved responses takes no acknowledgements either. Only the end of a session frees it.
+          if (error.code === 'ERR_KV_TOO_MANY_REQUESTS') session.lease.letExpire()
           if (error.outcome === 'unknown') doubt ??= error
           const retry = retryOf(usual, options.retry)
           const pause = backoffMs(retry, failures, clock.random())

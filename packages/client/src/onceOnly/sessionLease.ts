@@ -13,6 +13,7 @@ export class SessionLease {
   #heardAt: number
   #isAsking = false
   #isGone = false
+  #isRenewed = true
 
   constructor(channel: Channel, id: bigint, ttlSeconds: number, grantedAt: number) {
     this.#channel = channel
@@ -36,7 +37,12 @@ export class SessionLease {
 
   /** Called with each sending of a write. */
   renewInTime(): void {
-    if (!this.#isAsking && !this.isOver && this.#age >= this.#ttlMs / 3) void this.#renew()
+    if (this.#isRenewed && !this.#isAsking && !this.isOver && this.#age >= this.#ttlMs / 3) void this.#renew()
+  }
+
+  /** It serves new writes for as long as it is fresh. */
+  letExpire(): void {
+    this.#isRenewed = false
   }
 
   /** A server says so. */

@@ -215,7 +215,8 @@ export class ChangeBatch implements WatchBatch {
   /**
    * `changes`: the events of one revision. `keys`: one page of a full listing of the current keys, which is sent when
    * the stream is new or its history was compacted. `lastKeys`: the final page of that listing. Any key that was not in
-   * the listing has been deleted.
+   * the listing has been deleted. All pages of a listing have the same `revision`. If it changes, a compaction has made the
+   * listing start over.
    */
   readonly kind: 'changes' | 'keys' | 'lastKeys'
   readonly #done: () => Promise<void>

@@ -5,9 +5,10 @@ import { KvorumError } from '../error.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { checkNames } from '../optionNames.js'
-import { compare, op } from '../txn.js'
+import { compare, op, type Operation } from '../txn.js'
 import { nextChange } from './changes.js'
 import { inTurn, Lock } from './lock.js'
+import { OneAtATime } from './oneAtATime.js'
 import { again, folderOf, type PlaceOptions } from './place.js'
 
 /**
@@ -17,27 +18,40 @@ import { again, folderOf, type PlaceOptions } from './place.js'
 export class Leadership extends Lock {
   readonly #db: Keyspace
   readonly #lease: Lease
+  readonly #writes = new OneAtATime()
+  /** Of the key, as last seen. */
+  #modRevision: number
 
   constructor(db: Keyspace, key: Uint8Array, revision: number, lease: Lease) {
     super(key, revision, lease)
     this.#db = db
     this.#lease = lease
+    this.#modRevision = revision
   }
 
   /** Publishes a new value. Rejects with ERR_KV_LOCK_LOST if this client is no longer the leader. */
   async proclaim(value: Bytes, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    const txn = {
-      compares: [compare.create({ key: this.key }, '=', this.revision)],
-      success: [op.put(this.key, bytesOf('what a leader proclaims', value), { lease: this.#lease })],
-    }
+    const put = op.put(this.key, bytesOf('what a leader proclaims', value), { lease: this.#lease })
     const { signal } = options
-    // Thrown inside the attempt, so that the outcome accounts for the attempts before it.
-    const attempt = async (): Promise<void> => {
-      const { succeeded } = await this.#db.txn(txn, signal === undefined ? {} : { signal })
-      if (!succeeded)
+    await this.#writes.run(() => again(this.#db, () => this.#replace(put, signal), signal), signal)
+  }
+
+  /** Compares the last change, so that an attempt that arrives late cannot undo a newer value. */
+  async #replace(put: Operation, signal: AbortSignal | undefined): Promise<void> {
+    const { key } = this
+    for (;;) {
+      const compares = [
+        compare.create({ key }, '=', this.revision),
+        compare.mod({ key }, '=', this.#modRevision),
+      ]
+      const txn = { compares, success: [put], failure: [op.get(key)] }
+      const { succeeded, revision, results } = await this.#db.txn(txn, signal === undefined ? {} : { signal })
+      if (succeeded) return void (this.#modRevision = revision)
+      const found = results[0]?.kind === 'range' ? results[0].entries[0] : undefined
+      if (found?.createRevision !== this.revision)
         throw new KvorumError('ERR_KV_LOCK_LOST', 'the leadership is lost: call campaign again first')
+      this.#modRevision = found.modRevision
     }
-    await again(this.#db, attempt, signal)
   }
 }
 

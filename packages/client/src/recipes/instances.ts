@@ -65,8 +65,9 @@ async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options:
     void asked.then(report, report)
     next.set(view, asked)
   }
+  let allowed = folders.length
   for (const prefix of folders) {
-    const view = allowedView(viewOf(db, { prefix }, { ...options, signal }), () => known.size)
+    const view = allowedView(viewOf(db, { prefix }, { ...options, signal }), () => --allowed)
     known.set(view, null)
     ask(view)
   }
@@ -92,13 +93,13 @@ async function* viewOfAll(db: Keyspace, folders: readonly Uint8Array[], options:
 }
 
 /** Returns why the view has ended. Being denied its keys is an error only if there is no other view. */
-async function* allowedView(view: View, count: () => number): FolderView {
+async function* allowedView(view: View, othersLeft: () => number): FolderView {
   try {
     yield* view
     return 'closed'
   } catch (error) {
     const isDenied = error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
-    if (!isDenied || count() <= 1) throw error
+    if (!isDenied || othersLeft() === 0) throw error
     return 'denied'
   }
 }

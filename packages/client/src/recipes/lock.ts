@@ -96,6 +96,7 @@ export function inTurn(
   const value = bytesOf('the value of a lock', options.value ?? EMPTY)
   return takePlace(db, folder, value, options, async (place, signal) => {
     for (;;) {
+      // With values, because a server may leave the leases out of a list of keys only.
       const line = await db.range(
         { prefix: folder },
         {
@@ -103,7 +104,6 @@ export function inTurn(
           sortBy: 'create',
           order: 'descending',
           limit: Math.min(places + 1, Number.MAX_SAFE_INTEGER),
-          keysOnly: true,
           signal,
         },
       )

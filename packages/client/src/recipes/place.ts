@@ -100,6 +100,8 @@ export const untilKnown = (db: Keyspace, txn: Txn, signal: AbortSignal | undefin
 export const leaseFor = (db: Keyspace, ttl: number, signal?: AbortSignal): Promise<Lease> =>
   again(db, () => db.lease(ttl, signal === undefined ? {} : { signal }), signal)
 
+const LASTING: ReadonlySet<string> = new Set(['ERR_KV_CLOSED', 'ERR_KV_NO_SPACE'])
+
 /** For a write that does no harm when it is carried out twice: asks until it is known to have been. */
 export async function again<Result>(
   db: Keyspace,
@@ -113,7 +115,7 @@ export async function again<Result>(
     } catch (error) {
       const isUnknown = error instanceof KvorumError && error.outcome === 'unknown'
       // The failure of a retry says nothing about the attempts before it.
-      if (!isUnknown || error.code === 'ERR_KV_CLOSED' || error === signal?.reason)
+      if (!isUnknown || LASTING.has(error.code) || error === signal?.reason)
         throw isRetry ? inDoubt(error) : error
     }
   }

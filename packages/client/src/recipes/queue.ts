@@ -15,7 +15,7 @@ import { Backlog } from './backlog.js'
 import { nextChange } from './changes.js'
 import { Contention } from './contention.js'
 import { OneAtATime } from './oneAtATime.js'
-import { folderOf, untilKnown } from './place.js'
+import { again, folderOf, untilKnown } from './place.js'
 import { SharedLease, type LeaseUse } from './sharedLease.js'
 
 export interface QueueOptions {
@@ -152,7 +152,7 @@ export class Queue {
       failure: [op.get(key)],
     }
     // The signal does not cancel the request: a canceled claim could be applied after it has been withdrawn.
-    const claiming = untilKnown(this.#db, txn, undefined)
+    const claiming = again(this.#db, () => this.#sendClaim(txn, lease), undefined)
     const { succeeded, results } = await unlessAborted(claiming, signal).catch((error: unknown) => {
       this.#withdraw(claiming, key, token, lease).catch(() => undefined)
       throw error
@@ -161,6 +161,16 @@ export class Queue {
     const claim = found?.kind === 'range' ? found.entries[0] : undefined
     if (!succeeded && claim?.text() !== token) return null
     return new Job(this.#db, entry, { key, token, end: use.end }, lease.signal)
+  }
+
+  /** An attempt without a response may be applied at any time, even after its job was given back. */
+  async #sendClaim(txn: Txn, lease: Lease): Promise<TxnResult> {
+    try {
+      return await this.#db.txn(txn)
+    } catch (error) {
+      if (isIndeterminate(error)) this.#lease.retire(lease)
+      throw error
+    }
   }
 
   /** A claim that no Job stands for would hide its job for as long as the lease is renewed. */

@@ -15,7 +15,7 @@ import {
 } from '@kvorum/model'
 import { backoffMs } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
-import { invalid, isClosedError } from '../error.js'
+import { invalid, isClosedError, KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
@@ -146,16 +146,16 @@ export class Registration {
   async #put(lease: Lease): Promise<void> {
     const closing = this.#closing.signal
     const instance = instanceFor(this.#instance, this.#check)
-    if (this.#check === undefined) {
-      const value = encodeInstance(instance)
-      await again(this.#db, () => this.#db.put(this.#key, value, { lease }), closing)
-      return
+    const putBlindly = async (error: unknown): Promise<void> => {
+      const mayNotRead = error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
+      if (!mayNotRead || this.#check !== undefined) throw error
+      await this.#db.put(this.#key, encodeInstance(instance), { lease })
     }
-    await again(this.#db, () => this.#putChecked(instance, lease), closing)
+    await again(this.#db, () => this.#replace(instance, lease).catch(putBlindly), closing)
   }
 
-  /** Keeps the health that the cluster has recorded for the instance, even if it changes during the write. */
-  async #putChecked(instance: ServiceInstance, lease: Lease): Promise<void> {
+  /** Compares the last change. That keeps the health that the cluster has recorded, and stops an attempt that arrives late. */
+  async #replace(instance: ServiceInstance, lease: Lease): Promise<void> {
     for (let isDone = false; !isDone;) {
       const found = await this.#db.get(this.#key)
       const value = encodeInstance(

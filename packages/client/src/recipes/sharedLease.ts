@@ -23,6 +23,8 @@ export class SharedLease {
   /** Each with the signal of its lease; null until it has one. */
   readonly #uses = new Map<LeaseUse, AbortSignal | null>()
   #lease: Promise<Lease> | null = null
+  /** No new use gets them, and they have not ended yet. */
+  readonly #retired = new Set<Lease>()
   #wasUsed = false
 
   constructor(db: Keyspace, ttl: number) {
@@ -38,19 +40,25 @@ export class SharedLease {
     return use
   }
 
+  /** It ends with its last use. For a lease that a late write may still attach a key to. */
+  retire(lease: Lease): void {
+    if (!lease.signal.aborted) this.#retired.add(lease)
+  }
+
   /** Aborts the lease's signal with `reason`, and revokes it. The next use gets a new lease. */
   async close(reason: KvorumError): Promise<void> {
     const held = this.#lease
     this.#lease = null
     const lease = await held?.catch(() => null)
-    lease?.abortSignal(reason)
-    await lease?.revoke()
+    const all = [...new Set([lease, ...this.#retired])]
+    for (const each of all) each?.abortSignal(reason)
+    await Promise.all(all.map(async each => each?.revoke()))
   }
 
   async #current(): Promise<Lease> {
     const held = this.#lease
     const known = await held?.catch(() => null)
-    if (known?.signal.aborted === false) return known
+    if (known?.signal.aborted === false && !this.#retired.has(known)) return known
     // Whoever asked at the same time may have a new one already.
     if (this.#lease === held) {
       this.#lease = leaseFor(this.#db, this.#ttl)
@@ -62,12 +70,16 @@ export class SharedLease {
 
   async #releaseWhenIdle(granted: Promise<Lease>): Promise<void> {
     const lease = await granted
-    do {
-      // A holder that has lost its lease may never say that it is done.
-      for (const [use, signal] of this.#uses) if (signal?.aborted === true) use.end()
-      this.#wasUsed = this.#uses.size > 0
-      await sleep(this.#db.clock, IDLE_MS, lease.signal)
-    } while (this.#wasUsed)
+    try {
+      do {
+        // A holder that has lost its lease may never say that it is done.
+        for (const [use, signal] of this.#uses) if (signal?.aborted === true) use.end()
+        if (!this.#retired.has(lease)) this.#wasUsed = this.#uses.size > 0
+        await sleep(this.#db.clock, IDLE_MS, lease.signal)
+      } while (this.#retired.has(lease) ? [...this.#uses.values()].includes(lease.signal) : this.#wasUsed)
+    } finally {
+      this.#retired.delete(lease)
+    }
     if (this.#lease === granted) this.#lease = null
     lease.release()
   }
