@@ -158,6 +158,7 @@ export class Cluster {
       electionTimeoutMs,
       heartbeatMs,
       slowTurnMax: plan.swarm.faults.slowTurnMax ?? 0,
+      stragglersUntil: plan.swarm.faults.stragglers === true ? plan.warmUp + plan.safetyTime : 0,
       limits: plan.limits,
       longCommand: plan.longCommand,
       maintenance: plan.maintenance,

@@ -31,6 +31,7 @@ export interface NodeConfig {
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   readonly slowTurnMax?: Micros
+  readonly stragglersUntil?: Micros
   readonly limits: NodeLimits
   readonly longCommand: LongCommandBound
   readonly maintenance: MaintenanceOptions

@@ -30,6 +30,7 @@ import { groupsThatFailClosed, lastOf } from './place.js'
 import { Recoveries } from './recoveries.js'
 import { Start, type Beginning } from './start.js'
 import { storedState, type StoredState } from './storedState.js'
+import { Stragglers } from './stragglers.js'
 import { StoreJobs } from './storeJobs.js'
 import { SimTransport } from './transport.js'
 import type { World } from './world.js'
@@ -157,7 +158,7 @@ export class SimNode {
     this.#view = world.observer.begin(found, state)
     this.#store = this.#openStore()
     this.#transport = new SimTransport(world, this.station, this.random, {
-      parcels: (from, parcels) => this.put({ kind: 'parcels', from, parcels }),
+      parcels: this.#receiver(),
       up: node => this.put({ kind: 'peerUp', node }),
       down: node => this.put({ kind: 'peerDown', node }),
       dropped: (node, parcels) => this.put({ kind: 'dropped', node, parcels }),
@@ -167,6 +168,18 @@ export class SimNode {
     this.#transport.start(others.map(({ id, peerUrls }) => ({ node: id, urls: peerUrls, alsoAt: [] })))
     this.#turn(input => firstTurn(state, bootstrap, input), [])
     if (this.status === 'up') world.started(this)
+  }
+
+  /** For the messages to this life of the process. */
+  #receiver(): (from: NodeId, parcels: readonly Parcel[]) => void {
+    const { life, world, config } = this
+    const stragglers = new Stragglers(world.schedule, this.random, (from, parcel) => {
+      if (this.life === life) this.put({ kind: 'parcels', from, parcels: [parcel] })
+    })
+    return (from, all) => {
+      const parcels = world.schedule.now < (config.stragglersUntil ?? 0) ? stragglers.sift(from, all) : all
+      this.put({ kind: 'parcels', from, parcels })
+    }
   }
 
   /** What the state store holds, by its rows. */

@@ -75,7 +75,8 @@ export class Mover {
     const stay = placed.nodes.filter(() => random.chance(0.7))
     const come = random.shuffle(others).slice(0, Math.max(1, placed.nodes.length - stay.length))
     const nodes = [...come, ...stay].slice(0, placed.nodes.length).sort((a, b) => (a < b ? -1 : 1))
-    return { kind: 'placeShard', group: placed.group, before: placed.nodes, nodes, override: false }
+    const override = this.#cluster.plan.swarm.cluster.overridesMoves === true
+    return { kind: 'placeShard', group: placed.group, before: placed.nodes, nodes, override }
   }
 
   #drain(): MetaCommand {

@@ -6,6 +6,7 @@ import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
 import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
+import { withDetours, withStragglers } from './races.js'
 import { withSharedStreams } from './sharedStreams.js'
 import { withTightMemory } from './tightMemory.js'
 import { withHotShards } from './hotShards.js'
@@ -343,6 +344,18 @@ export function applyProfile(
         'handovers',
         'handovers',
       ])
+    case 'stragglers':
+      return sharded(withStragglers, [
+        'merges',
+        'merges',
+        'resends',
+        'resends',
+        'moves',
+        'shardUsers',
+        'handovers',
+      ])
+    case 'detours':
+      return sharded(withDetours, ['moves'])
     case 'fences':
       return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
     case 'sharedStreams':
@@ -562,4 +575,6 @@ export const PROFILES = [
   'tightMemory',
   'lines',
   'leasedWrites',
+  'stragglers',
+  'detours',
 ] as const

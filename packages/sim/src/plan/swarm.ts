@@ -72,6 +72,8 @@ export interface ClusterOptions {
   readonly replicas: number
   /** Replicas are moved about this often; 0 is never. */
   readonly moveEvery: Micros
+  /** Also while they are moving, as the balancer does with a move that cannot finish. */
+  readonly overridesMoves?: boolean
   /** The balancer moves them, too. */
   readonly balanced: boolean
   /** In how many zones the members are; 0: they are in none. */
@@ -156,6 +158,8 @@ export interface WorkloadOptions {
   readonly sessionsEnd: boolean
   /** Half of the answers to writes of sessions are lost, and the client is slow to send the write again. */
   readonly losesAnswers?: boolean
+  /** Clients cancel some of their reads and writes, up to so long after sending them. */
+  readonly cancelsWithin?: Micros
   /** Now and then so many leases are granted at once, and left to expire together. */
   readonly leaseBurst?: number
   /** Lists and accounts of one transaction lie in all groups; else there are no accounts. */
@@ -187,6 +191,8 @@ export interface Recurring {
 export interface FaultOptions {
   /** A turn of a node takes up to so much longer. Absent: it does not. */
   readonly slowTurnMax?: Micros
+  /** Single kinds of messages are late; see node/stragglers.ts. */
+  readonly stragglers?: boolean
   readonly links: LinkFaults
   readonly partition: Recurring & { readonly kinds: readonly PartitionKind[] }
   readonly clog: Recurring

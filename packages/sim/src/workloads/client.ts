@@ -97,7 +97,19 @@ export class Client {
     const timeoutMs = swarm.workload.requestTimeout / MILLISECOND
     if (swarm.users !== null) return sendAs(node, this.user, request, timeoutMs, answered)
     const id = node.request(request, timeoutMs, answered)
+    if (id !== null && (request.kind === 'write' || request.kind === 'read')) this.#mayCancel(node, id)
     return id === null ? null : () => node.forget(id)
+  }
+
+  /** It still hears the outcome, as a client of the gateway does. */
+  #mayCancel(node: SimNode, id: number): void {
+    const { cancelsWithin, safetyTime } = this.cluster.plan.swarm.workload
+    const { schedule } = this.cluster
+    if (cancelsWithin === undefined || schedule.now > safetyTime || !this.random.chance(0.3)) return
+    const { life } = node
+    schedule.after(this.random.int(1, cancelsWithin), 'cancel', () => {
+      if (node.life === life) node.put({ kind: 'cancel', id })
+    })
   }
 
   /** Sends a write of a session until it has an answer, or its session is gone. */

@@ -1,0 +1,73 @@
+import { decodeShardCommand, type NodeId } from '@kvorum/model'
+import type { Parcel } from '@kvorum/node'
+import type { Random } from '../determinism/random.js'
+import { MILLISECOND, SECOND, type Micros, type Schedule } from '../determinism/schedule.js'
+
+/** For a while, the messages on a topic either pass or wait. */
+interface Spell {
+  readonly until: Micros
+  readonly held: { readonly from: NodeId; readonly parcel: Parcel }[] | null
+}
+
+const HOLD_CHANCE = { rareTopic: 0.2, busyTopic: 0.03 }
+
+/**
+ * Delays one kind of message to a process while all others arrive. That stretches the moment between two steps of a transaction,
+ * merge or move, so that a whole other operation fits in between. A slow link would delay that one too.
+ */
+export class Stragglers {
+  readonly #schedule: Schedule
+  readonly #random: Random
+  readonly #deliver: (from: NodeId, parcel: Parcel) => void
+  readonly #spells = new Map<string, Spell>()
+
+  constructor(schedule: Schedule, random: Random, deliver: (from: NodeId, parcel: Parcel) => void) {
+    this.#schedule = schedule
+    this.#random = random
+    this.#deliver = deliver
+  }
+
+  /** Returns those that arrive now. */
+  sift(from: NodeId, parcels: readonly Parcel[]): Parcel[] {
+    // Nothing from an earlier start of a member arrives after its greeting.
+    if (parcels.some(isGreeting)) for (const spell of this.#spells.values()) this.#release(spell)
+    return parcels.filter(parcel => {
+      const topic = topicOf(parcel)
+      const held = topic === null ? null : this.#spellOf(topic).held
+      held?.push({ from, parcel })
+      return held === null
+    })
+  }
+
+  #spellOf(topic: string): Spell {
+    const { now } = this.#schedule
+    const last = this.#spells.get(topic)
+    if (last !== undefined && now < last.until) return last
+    const isBusy = last !== undefined && now < last.until + SECOND / 2
+    const holds = this.#random.chance(isBusy ? HOLD_CHANCE.busyTopic : HOLD_CHANCE.rareTopic)
+    const spell = { until: now + this.#random.int(20 * MILLISECOND, SECOND), held: holds ? [] : null }
+    this.#spells.set(topic, spell)
+    if (holds) this.#schedule.at(spell.until, 'stragglers', () => this.#release(spell))
+    return spell
+  }
+
+  #release({ held }: Spell): void {
+    for (const { from, parcel } of held?.splice(0) ?? []) this.#deliver(from, parcel)
+  }
+}
+
+const isGreeting = (parcel: Parcel): boolean =>
+  (parcel.kind === 'relayed' ? parcel.message : parcel).kind === 'hello'
+
+/** Null: it is never delayed. */
+function topicOf(parcel: Parcel): string | null {
+  if (parcel.kind === 'snapshotChunk') return `chunk ${parcel.done}`
+  if (parcel.kind === 'raft') {
+    const { kind } = parcel.message
+    return kind === 'append' || kind === 'snapshot' ? `${kind} ${parcel.group}` : null
+  }
+  if (parcel.kind !== 'request') return null
+  const { request, group } = parcel
+  const hasCommand = request.kind === 'write' || request.kind === 'transaction'
+  return `${hasCommand ? decodeShardCommand(request.command).kind : request.kind} ${group}`
+}
