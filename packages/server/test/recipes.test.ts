@@ -1,4 +1,4 @@
-import { toKeyString } from '@kvorum/model'
+import { refuse, toKeyString } from '@kvorum/model'
 import t from 'tap'
 import { bytes, fails, withServer, type Caller } from './caller.js'
 import { until } from './harness.js'
@@ -216,5 +216,52 @@ t.test('election: observe tells every leader and every value', t =>
     late.call.cancel()
     stream.call.cancel()
     await until(() => node.streams.size === 0, 'no watch to be left')
+  }),
+)
+
+t.test('lock: a key that is gone before the first look at the queue does not hold the lock', t =>
+  withServer(t, async (caller, { node }) => {
+    const lease = await grant(caller, 1n)
+    const request = node.request.bind(node)
+    node.request = async (asked, options) => {
+      if (asked.kind === 'read') await caller.call(UNLOCK, { key: bytes('name/1') })
+      return request(asked, options)
+    }
+    await fails(t, caller.call(LOCK, { name, lease }), 2, 'mutex: session is expired')
+  }),
+)
+
+t.test('lock: joining and leaving survive the loss of a leader', t =>
+  withServer(t, async (caller, { node }) => {
+    await caller.call(LOCK, { name, lease: await grant(caller, 1n) })
+    const lease = await grant(caller, 2n)
+    const request = node.request.bind(node)
+    const fates = ['unanswered', 'answered', 'lost']
+    node.request = async (asked, options) => {
+      const fate = asked.kind === 'write' ? fates.shift() : undefined
+      if (fate === undefined || fate === 'answered') return request(asked, options)
+      if (fate === 'unanswered') await request(asked, options)
+      return refuse('timeoutConnectionLost', { outcome: 'unknown' })
+    }
+    const second = caller.begin(LOCK, { name, lease })
+    await waiting(node, 1)
+    second.cancel()
+    await until(() => !node.has('name/2'), 'the key of the second to go')
+    t.strictSame(await queue(caller), ['name/1'])
+  }),
+)
+
+t.test('election: a candidate that is locked out by new permissions leaves the queue', t =>
+  withServer(t, async (caller, { node }) => {
+    const lease = await grant(caller, 1n)
+    const request = node.request.bind(node)
+    node.request = async (asked, options) => {
+      if (asked.kind !== 'read') return request(asked, options)
+      // The guard does not let the call in a second time.
+      Object.assign(node, { auth: () => null })
+      return refuse('authOutdated')
+    }
+    await t.rejects(caller.call(CAMPAIGN, { name, lease, value: name }))
+    t.notOk(node.has('name/1'))
   }),
 )

@@ -21,6 +21,9 @@ const BOUNDS: PageBounds = {
   idleMs: LIMITS.answerIdleMs,
 }
 
+/** A page that takes longer probably waits for a shard without a leader. It must not hold up the pages of other shards. */
+const TURN_MS = 500
+
 /** What all large answers of a server share: turns at reading a page, and the room for pages that wait for clients. */
 export class PageRoom {
   readonly #bounds: PageBounds
@@ -47,13 +50,24 @@ export class PageRoom {
   async inTurn<Value>(read: () => Promise<Value>): Promise<Value> {
     if (this.#reading < this.#bounds.atOnceMax) this.#reading++
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
+    let hasTurn = true
+    const passOn = (): void => {
+      if (hasTurn) this.#passTurn()
+      hasTurn = false
+    }
+    const timer = setTimeout(passOn, TURN_MS)
     try {
       return await read()
     } finally {
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#reading--
-      else next()
+      clearTimeout(timer)
+      passOn()
     }
+  }
+
+  #passTurn(): void {
+    const next = this.#waiting.shift()
+    if (next === undefined) this.#reading--
+    else next()
   }
 
   /** False: there is no room for them. */

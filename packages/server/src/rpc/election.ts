@@ -18,7 +18,12 @@ import {
 const TXN = 'etcdserverpb.KV/Txn'
 
 /** A candidate that is refused with one of these can neither campaign again nor resign. */
-const LOCKED_OUT: ReadonlySet<ErrorCode> = new Set(['permissionDenied', 'authTokenInvalid', 'userNameEmpty'])
+const LOCKED_OUT: ReadonlySet<ErrorCode> = new Set([
+  'permissionDenied',
+  'authTokenInvalid',
+  'userNameEmpty',
+  'authOutdated',
+])
 
 export const campaign: Unary<'v3electionpb.Election/Campaign'> = async (edge, request, call) => {
   const { name, lease, value } = request

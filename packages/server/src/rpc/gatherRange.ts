@@ -118,7 +118,7 @@ async function* readAgain(
     const pairs = encodePairs(page.value.kvs)
     left -= lengthOf(pairs)
     if (left < 0) throw new AnswerLost({ code: 'internal' })
-    yield pairs
+    if (page.value.kvs.length > 0) yield pairs
     const { next } = page.value
     if (isLast(next)) break
     part = next

@@ -1,5 +1,5 @@
 import { EMPTY, LIMITS, NO_LEASE, ok, pointRange, refuse } from '@kvorum/model'
-import type { KvError, Result, Revision } from '@kvorum/model'
+import type { ErrorCode, KvError, Result, Revision } from '@kvorum/model'
 import { pb } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { trusted } from '../services/trusted.js'
@@ -81,7 +81,7 @@ export async function takePlace(
     success: [{ request_put: { key, value, lease } }],
     failure: [{ request_range: { key } }],
   }
-  const taken = await ask(edge, TXN, txn, patient)
+  const taken = await acrossLeaders(() => ask(edge, TXN, txn, patient))
   if (!taken.ok) return taken
   const { header, succeeded = false, responses = [] } = taken.value
   const before = succeeded ? undefined : responses[0]?.response_range?.kvs?.[0]
@@ -100,17 +100,24 @@ export async function takePlace(
 export async function leave(edge: Edge, place: Place, call: Caller): Promise<void> {
   const patient = unhurried(call)
   const own = trusted({ ...edge, node: edge.unguarded })
-  if (place.ownLease) await ask(own, 'etcdserverpb.Lease/LeaseRevoke', { ID: place.lease }, patient)
-  else
-    await ask(
-      own,
-      TXN,
-      {
-        compare: [isStill(place.key, place.created)],
-        success: [{ request_delete_range: { key: place.key } }],
-      },
-      patient,
-    )
+  const { key, created, lease } = place
+  const txn = { compare: [isStill(key, created)], success: [{ request_delete_range: { key } }] }
+  if (place.ownLease)
+    await acrossLeaders(() => ask(own, 'etcdserverpb.Lease/LeaseRevoke', { ID: lease }, patient))
+  else await acrossLeaders(() => ask(own, TXN, txn, patient))
+}
+
+const LEADER_LOST: ReadonlySet<ErrorCode> = new Set(['timeoutConnectionLost', 'timeoutLeaderFailure'])
+const ATTEMPTS_MAX = 3
+
+/** For a write that is safe to repeat. A key that no call waits with would block the queue until its lease ends. */
+async function acrossLeaders<Value>(write: () => Promise<Result<Value>>): Promise<Result<Value>> {
+  for (let attempt = 1; ; attempt++) {
+    const result = await write()
+    if (result.ok) return result
+    if (LEADER_LOST.has(result.error.code) && attempt < ATTEMPTS_MAX) continue
+    return attempt === 1 ? result : { ok: false, error: { ...result.error, outcome: 'unknown' } }
+  }
 }
 
 /** Waits for its turn, and is refused with `lost` if its own key has gone meanwhile, as when its lease has ended. */
@@ -150,7 +157,7 @@ async function waitTurn(edge: Edge, place: Place, call: Caller): Promise<Result<
     if (!before.ok) return before
     const { kvs = [], header } = before.value
     const next = kvs.find(kv => kv.create_revision !== place.created)?.key
-    if (next === undefined) return ok(!waited ? place.header : kvs.length > 0 ? header : null)
+    if (next === undefined) return ok(kvs.length === 0 ? null : waited ? header : place.header)
     const problem = await untilDeleted(edge, next, (header?.revision ?? 0) + 1, call)
     if (problem !== null) return { ok: false, error: problem }
   }
