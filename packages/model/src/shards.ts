@@ -28,7 +28,8 @@ export interface ShardView {
 /** What is under way. */
 export type ShardOperationView =
   | { readonly kind: 'none' }
-  | { readonly kind: 'move' }
+  /** `from`: where its replicas were before. They may still be its voters. */
+  | { readonly kind: 'move'; readonly from: readonly NodeId[] }
   | { readonly kind: 'merge' }
   /** `right` gets the keys from `at` on. */
   | { readonly kind: 'split'; readonly at: Uint8Array; readonly right: GroupId }

@@ -128,6 +128,8 @@ export function persisted(turn: Turn, tookMs: Millis): void {
   if (done === null) return
   persisting.out = null
   noteWrite(turn, tookMs)
+  // The log frees segments only by the bases that it has written.
+  turn.out.purgeLog ||= done.order.groups.some(({ persist }) => persist.reset !== null)
   turn.state.diskRoom.clientBytes += done.clientBytes
   for (const record of done.order.peers) peerRecorded(turn, record)
   if (done.order.admitted) admissionRecorded(turn)
@@ -150,6 +152,8 @@ export function persistRefused(turn: Turn): void {
   const { order, groups } = refused
   persisting.out = null
   persisting.peers = [...order.peers, ...persisting.peers]
+  for (const { group, persist } of order.groups.slice(groups.length))
+    if (!persisting.released.has(group)) persisting.released.set(group, persist.reset!.base)
   persisting.admit ||= order.admitted
   persisting.level ??= order.level
   if (order.essential) persisting.retryAt = turn.now + RETRY_MS

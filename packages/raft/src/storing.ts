@@ -78,7 +78,9 @@ export function onInstalled(raft: Raft, base: LogBase, config: GroupConfig): voi
   }
   raft.stable = keep ? Math.max(raft.stable, base.index) : base.index
   raft.reset = { base, keep: keep && (raft.reset?.keep ?? true) }
-  raft.configs[0] = { index: base.index, config }
+  // After a restart the first one is the state machine's, and that may have been ahead of this snapshot.
+  const isFirstNewer = fits && raft.configs[0]!.index > base.index
+  raft.configs.splice(0, isFirstNewer ? 0 : 1, { index: base.index, config })
   raft.config = (raft.configs[raft.configs.length - 1] as Raft['configs'][0]).config
   raft.commit = Math.max(raft.commit, base.index)
   raft.applied = base.index

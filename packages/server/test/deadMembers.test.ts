@@ -14,12 +14,13 @@ function removed(
   url: string,
   replicas: readonly bigint[] = [1n, 2n, 3n],
   isRelayed = false,
+  operation: object = { kind: 'none' },
 ): bigint | null {
   const node = {
     members: () => IDS.map(id => ({ id, peerUrls: [`n${id}`], learner: id === LEARNER })),
     status: () => ({ peers: IDS.slice(1).map(id => ({ node: id, connected: id !== away })) }),
     shards: () => ({
-      shards: [{ replicas }],
+      shards: [{ replicas, operation }],
       nodes: IDS.map(id => ({ node: id, connected: id !== away || isRelayed })),
     }),
   }
@@ -39,6 +40,14 @@ t.test('which member makes way for a newcomer', async t => {
   t.equal(removed(LEARNER, DEAD_MS, 'n4'), null, 'no learner')
   t.equal(removed(2n, DEAD_MS, 'n2', [2n]), null, 'not the only one with a shard')
   t.equal(removed(2n, DEAD_MS, 'n2', [1n, 2n]), null, 'not one that a majority needs')
+})
+
+t.test('a shard that is moving may still need its old replicas', async t => {
+  const during = (from: bigint[], to: bigint[]): bigint | null =>
+    removed(2n, 0, 'n2', to, false, { kind: 'move', from })
+  t.equal(during([2n], [3n]), null)
+  t.equal(during([1n, 2n, 9n], [1n, 2n, 3n]), null, 'one of them was removed')
+  t.equal(during([1n, 2n, 3n], [1n, 3n, 4n]), 2n)
 })
 
 t.test('a member that is reached through another one is not dead', async t => {

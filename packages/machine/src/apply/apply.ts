@@ -307,7 +307,8 @@ function* applyWrite(
   // Everything below the entry's own revision that touches its keys has been applied, whatever else was handed out.
   const source = { view, revision: entry.revision - 1, compactRevision: machine.compactRevision, own: null }
   const plan = yield* planOp(source, op)
-  const run = openRun(source, plan, entry, machine.responseBytesMax)
+  // A long command that is repeated has passed this limit, but now reads in another order, and must not be refused.
+  const run = openRun(source, plan, entry, entry.long ? Infinity : machine.responseBytesMax)
   const error = yield* checkPlan(run, put => borrowed === true || machine.leases.has(put.lease))
   if (error !== null) return { error }
   const reply = yield* runPlan(run, plan)

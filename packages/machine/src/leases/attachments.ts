@@ -39,6 +39,8 @@ export interface AttachmentCursor {
   /** Of the shard. */
   readonly range: KeyRange
   readonly lease: LeaseId
+  /** The revision being written, or 0. That of a transaction over several shards may be below the shard's. */
+  readonly applying: Revision
   /** What is left of the history rows of the revision being written; null: there are none, or no more. */
   changed: { gte: Uint8Array; lt: Uint8Array } | null
   attached: { gte: Uint8Array; lt: Uint8Array } | null
@@ -47,6 +49,7 @@ export interface AttachmentCursor {
 export const openAttachments = (range: KeyRange, lease: LeaseId, applying: Revision): AttachmentCursor => ({
   range,
   lease,
+  applying,
   changed: applying === 0 ? null : { gte: historyStart(applying), lt: historyStart(applying + 1) },
   attached: attachmentRows(range, lease),
 })
@@ -72,7 +75,8 @@ export function* nextAttached(view: View, cursor: AttachmentCursor): Step<KeyVal
     const row = rows[i] ?? null
     const kv = row === null ? null : decodeCurrent(view.checksum, currentKey(key), key, row)
     // Missing or newer: changed by the command being written, and found by its history row.
-    if (kv !== null && kv.mod <= view.revision && kv.lease === cursor.lease) found.push(kv)
+    if (kv !== null && kv.mod <= view.revision && kv.mod !== cursor.applying && kv.lease === cursor.lease)
+      found.push(kv)
     else if (!view.past()) throw new CorruptRecordError(page.rows[i]!.key, 'attachment without its key')
   })
   return found

@@ -1,6 +1,6 @@
 import { LIMITS, toKeyString, type GroupConfig, type Index, type LogBase, type Term } from '@kvorum/model'
 import { createRaft, decodeConfig, encodeConfig, type RaftInitial } from '@kvorum/raft'
-import type { GroupMachine } from '../state/groupMachine.js'
+import { NO_MEMBERS, type GroupMachine } from '../state/groupMachine.js'
 import { note, type Group, type Turn } from '../state/state.js'
 import type { RecoveredGroup } from '../state/types.js'
 import { stepGroup } from './consensus.js'
@@ -85,11 +85,13 @@ function initialOf(turn: Turn, recovered: RecoveredGroup, machine: GroupMachine,
   const { hardState, base, termRuns, lastIndex, entries, lastTime } = recovered
   const within = log === 'storeWithin'
   const config = machine.config!
+  // The purged entries in between may have changed the members.
+  const isOutdated = !machine.installing && machine.applied < base.index
   return {
     now: turn.now,
     hardState,
     base,
-    config: sharedConfig(turn, config.value),
+    config: sharedConfig(turn, isOutdated ? NO_MEMBERS : config.value),
     configIndex: within ? config.index : base.index,
     applied: within ? machine.applied : base.index,
     termRuns,

@@ -11,7 +11,7 @@ import {
   type ReplyHeader,
 } from '@kvorum/model'
 import { leaseKeys } from '@kvorum/machine'
-import { isPrepared, locksOnLease, routeRanges } from '@kvorum/placement'
+import { isPrepared, routeRanges } from '@kvorum/placement'
 import { answerCall, finishCall, type Call } from '../calls/calls.js'
 import { askPart } from '../calls/gather.js'
 import { awaitLeader } from '../calls/stages.js'
@@ -32,7 +32,7 @@ export function timeToLive(turn: Turn, group: Group, call: Call, request: Asked)
   const due = group.leases?.deadlines.get(id)
   const header = { revision: shard?.revision ?? 0, term: termOf(turn.state, group) }
   if (request.part !== undefined) {
-    if (awaitsLocks(turn, group, call, id)) awaitLeader(turn, group, call)
+    if (awaitsLocks(turn, group, call)) awaitLeader(turn, group, call)
     else
       ownKeys(turn, group, call, id, (later, keys) => {
         answer(later, call, header, { ...NO_SUCH_LEASE, id, keys })
@@ -63,13 +63,13 @@ export function timeToLive(turn: Turn, group: Group, call: Call, request: Asked)
 }
 
 /**
- * An acknowledged transaction may not have ended in this shard yet. Only those that held the lease when the call arrived count:
- * a busy lease is never free.
+ * An acknowledged transaction may not have ended in this shard yet. It can detach a key without naming its lease. Only
+ * those that were open when the call arrived count: a busy shard is never free.
  */
-function awaitsLocks({ state }: Turn, { machine }: Group, call: Call, lease: LeaseId): boolean {
+function awaitsLocks({ state }: Turn, { machine }: Group, call: Call): boolean {
   const { awaitedLocks } = state.transactions
   const { transactions } = machine.revisions
-  const awaited = awaitedLocks.get(call) ?? locksOnLease(transactions, lease).map(({ id }) => id)
+  const awaited = awaitedLocks.get(call) ?? transactions.prepared.map(({ id }) => id)
   awaitedLocks.set(call, awaited)
   return awaited.some(id => isPrepared(transactions, id))
 }

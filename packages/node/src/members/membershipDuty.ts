@@ -3,6 +3,7 @@ import { SPLIT_BASE } from '@kvorum/machine'
 import {
   descriptorOf,
   isTaken,
+  operationOn,
   placedShard,
   shardOf,
   type MetaCommand,
@@ -96,6 +97,8 @@ function tellPlaced(turn: Turn, group: Group, meta: MetaState): void {
   const placed = placedShard(meta, group.id)
   const last = raft?.configs.at(-1)
   if (placed === undefined || placed.settled || raft === null || last === undefined) return
+  // The right half of a split inherits this state, and may still count a member that the left has let go.
+  if (operationOn(meta, group.id) !== undefined) return
   const isDead = (node: NodeId): boolean => isMissingForGood(turn, node)
   if (last.index > raft.commit || !isAsWanted(last.config, meta, group.id, isDead)) return
   proposeMeta(turn, { kind: 'shardPlaced', group: group.id, nodes: placed.nodes, index: last.index })

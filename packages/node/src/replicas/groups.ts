@@ -55,7 +55,7 @@ export const emptyGroup = (
   installing: null,
   waitingOffer: null,
   cleared: null,
-  hasBegunInstall: false,
+  mayHaveRows: false,
   splitUnsynced: false,
   quarantined: null,
   repairs: createRepairs(),

@@ -9,6 +9,8 @@ export interface Replicas {
   readonly dissolved: Set<GroupId>
   /** Those that install a snapshot, and some that have ended; see `installs`. */
   readonly installing: Set<Group>
+  /** Configurations that keep a replica here against the map; see dropped.ts. */
+  readonly doubted: WeakMap<object, 'asked' | 'mapIsNewer'>
   /** Whether the marks of those that went in an earlier life have been read. */
   marks: 'unread' | 'reading' | 'read'
 }
@@ -24,6 +26,7 @@ export const createReplicas = (): Replicas => ({
   retired: new Map(),
   dissolved: new Set(),
   installing: new Set(),
+  doubted: new WeakMap(),
   marks: 'unread',
 })
 

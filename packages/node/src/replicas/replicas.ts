@@ -3,6 +3,7 @@ import {
   META_GROUP,
   NO_REPLICA,
   type GroupId,
+  type KeyRange,
   type StoreAnswer,
   type StoreNeed,
 } from '@kvorum/model'
@@ -29,7 +30,7 @@ import { afterNextSync } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { leaveWatchers, suspendWatchers } from '../watch/watchers.js'
 import { areClaimsKnown, keysToClear, NO_KEYS, reclaimRange } from './claims.js'
-import { noticeDropped } from './dropped.js'
+import { isMapNewerThan, noticeDropped } from './dropped.js'
 import { leadershipLost } from './leadership.js'
 import type { Retired } from './replicaRecords.js'
 
@@ -55,7 +56,7 @@ export function tendReplicas(turn: Turn): void {
     const group = state.groups.get(placed.group)
     const wanted = placed.nodes.includes(state.options.self)
     if (group === undefined && wanted) bring(turn, placed.group)
-    else if (group !== undefined && !wanted && mayRetire(state, group, placed)) retire(turn, group)
+    else if (group !== undefined && !wanted && mayRetire(turn, group, placed)) retire(turn, group)
     else if (group !== undefined) noticeDropped(turn, group, wanted)
   }
 }
@@ -64,13 +65,15 @@ export function tendReplicas(turn: Turn): void {
  * The group has let it go, for good: it is as wanted, without this replica. One that was let in again since has heard
  * so from its log before anybody counted it.
  */
-function mayRetire({ options }: NodeState, group: Group, placed: PlacedShard): boolean {
+function mayRetire(turn: Turn, group: Group, placed: PlacedShard): boolean {
   const { raft } = group
   // What a newcomer opened before it had the map: nobody can count on it.
   if (isEmpty(group)) return true
-  if (!placed.settled || raft === null || placed.nodes.includes(options.self)) return false
+  if (!placed.settled || raft === null) return false
   const last = raft.configs.at(-1)
-  return last === undefined || last.index <= placed.settledAt || !isMember(last.config, group.replica)
+  if (last === undefined || last.index <= placed.settledAt || !isMember(last.config, group.replica))
+    return true
+  return group.isDropped && last.index > raft.commit && isMapNewerThan(turn, last)
 }
 
 /** What went from here is wanted here again. One of an earlier life is opened like any that is missing. */
@@ -95,14 +98,11 @@ function bring(turn: Turn, id: GroupId): void {
 const isEmpty = ({ machine, installing, raft }: Group): boolean =>
   machine.installing && installing === null && raft !== null && raft.lastIndex === 0
 
-/** Of a snapshot that was cut short, before the last start or since. */
-const mayHaveRows = ({ machine, hasBegunInstall, rangeLost }: Group): boolean =>
-  machine.shard !== null || hasBegunInstall || rangeLost
-
 function retire(turn: Turn, group: Group): void {
   const { state } = turn
   const { id } = group
-  const wasEmpty = isEmpty(group) && !mayHaveRows(group)
+  // A snapshot may have been cut short, before the last start or since.
+  const wasEmpty = isEmpty(group) && group.machine.shard === null && !group.mayHaveRows && !group.rangeLost
   if (!reclaimRange(state, group)) return
   // A split may have made it smaller since it came here.
   const claimed = group.machine.shard?.range ?? group.range
@@ -112,9 +112,15 @@ function retire(turn: Turn, group: Group): void {
   const hasAllVersions = hasState(group)
   closeReplica(turn, group)
   // A newcomer begins with every shard that there is: of those that are not for it nothing has come.
-  const retired: Retired = { group, range, phase: wasEmpty ? 'gone' : 'clearing' }
+  if (wasEmpty) state.replicas.retired.set(id, { group, range, phase: 'gone' })
+  else clearRetired(turn, group, range, hasAllVersions)
+}
+
+export function clearRetired(turn: Turn, group: Group, range: KeyRange, hasAllVersions: boolean): void {
+  const { state } = turn
+  const { id } = group
+  const retired: Retired = { group, range, phase: 'clearing' }
   state.replicas.retired.set(id, retired)
-  if (wasEmpty) return
   overlayPut(state.overlay, retiredRow(id, { phase: 'clearing', range }, state.options.checksum))
   afterNextSync(turn, later => clear(later, id, retired, hasAllVersions))
 }

@@ -79,7 +79,7 @@ export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): vo
   const hasAllVersions = hasState(group) || (quarantined === null && group.cleared !== null)
   if (!reclaimRange(turn.state, group)) return
   group.range &&= keysToClear(turn.state, group.range, group.id)
-  group.hasBegunInstall = true
+  group.mayHaveRows = true
   // The damaged row may have been this mark, which clearing leaves alone.
   if (rangeLost) overlayPut(turn.state.overlay, unmarkRetired(group.id))
   const why = quarantined === null ? 'is behind the purged log, or has no data' : 'is damaged'

@@ -158,6 +158,10 @@ export function openSources(turn: Turn): void {
     stream.waiting = null
     stream.busy = true
     const view = takeId(state)
+    const failed = (later: Turn): void => {
+      later.out.closeViews.push(view)
+      failStream(later, stream)
+    }
     runTask(turn, {
       group: group.id,
       view,
@@ -166,14 +170,13 @@ export function openSources(turn: Turn): void {
       done: (later, source) => {
         stream.busy = false
         if (!later.state.streams.has(stream.id) || source === null) {
-          later.out.closeViews.push(view)
-          if (later.state.streams.has(stream.id)) failStream(later, stream)
+          failed(later)
           return
         }
         stream.source = source
         readAndSend(later, stream, source, waiting.pull)
       },
-      failed: later => failStream(later, stream),
+      failed,
       holdsLayers: false,
     })
   }
@@ -219,6 +222,7 @@ function* openSource(
 const META_SCAN: StoreScan = { ...META_ROWS, reverse: false, values: true, rowsMax: 1, bytesMax: 1 }
 
 function readAndSend(turn: Turn, stream: SnapshotStream, source: Source, pull: number): void {
+  const { state } = turn
   stream.busy = true
   runTask(turn, {
     group: stream.group.id,
@@ -227,12 +231,13 @@ function readAndSend(turn: Turn, stream: SnapshotStream, source: Source, pull: n
     step: readChunk(source, turn.state.options),
     done: (later, rows) => {
       stream.busy = false
-      if (!later.state.streams.has(stream.id)) return
       const chunk = source.last === null ? 0 : source.last.chunk + 1
       source.last = { chunk, rows, done: isWalked(source.walk) }
       sendChunk(later, stream, source, pull)
     },
     failed: later => failStream(later, stream),
+    // Another fetch would open the closed view again.
+    isOver: () => !state.streams.has(stream.id),
     holdsLayers: false,
   })
 }
@@ -265,6 +270,7 @@ function* readChunk(
 }
 
 function failStream(turn: Turn, stream: SnapshotStream): void {
+  if (!turn.state.streams.has(stream.id)) return
   closeStream(turn, stream)
   stepGroup(turn, stream.group, { kind: 'snapshotSent', to: stream.replica, ok: false })
 }

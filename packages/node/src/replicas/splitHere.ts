@@ -10,8 +10,10 @@ import { hurryDuties, note, type Group, type Turn } from '../state/state.js'
 import { afterNextSync } from '../store/flush.js'
 import { createShardHub } from '../watch/hub.js'
 import { splitMerged } from '../watch/merged.js'
+import { NO_KEYS } from './claims.js'
 import { takeDormant } from './dormant.js'
 import { emptyGroup, failsClosed } from './groups.js'
+import { clearRetired } from './replicas.js'
 
 /**
  * An entry of a shard's log has split it: this replica has two now. The right half's log begins behind what the split
@@ -33,9 +35,7 @@ export function splitHere(turn: Turn, left: Group, index: Index, machine: Machin
   note(turn, 'info', 'Shard split', { group: left.id, right: machine.group })
   // The leader's refusal may have told this node of the right half already.
   if (state.unplaced.length > 0) hurryDuties(turn)
-  // It has come here by a snapshot already, or is coming: what that brings is newer.
-  const known = state.groups.has(machine.group)
-  const right = known ? null : addRight(turn, left, machine)
+  const right = leftToEarlierReplica(turn, machine) ? null : addRight(turn, left, machine)
   splitMerged(turn, { group: left.id, index, epoch: machine.epoch, right: machine.group })
   if (right === null || failsClosed(turn, right)) return
   // It only holds its rows, until they are deleted.
@@ -47,6 +47,20 @@ export function splitHere(turn: Turn, left: Group, index: Index, machine: Machin
     stepGroup(turn, right, { kind: 'receive', now: turn.now, message })
   }
   if (leads(left)) stepGroup(turn, right, { kind: 'campaign', now: turn.now })
+}
+
+/**
+ * A snapshot from before the split can make a node apply it although it has, or has had, a replica of the right half. That one keeps
+ * its log and vote, gets its state by a snapshot, and has to clear the rows that the split has left.
+ */
+function leftToEarlierReplica(turn: Turn, { group: id, range }: Machine): boolean {
+  const present = turn.state.groups.get(id)
+  const retired = turn.state.replicas.retired.get(id)?.group ?? null
+  if (present !== undefined) {
+    present.mayHaveRows = true
+    if (present.range === NO_KEYS && present.installing === null) present.range = range
+  } else if (retired !== null) clearRetired(turn, retired, range, true)
+  return present !== undefined || retired !== null
 }
 
 /**

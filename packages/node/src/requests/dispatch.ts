@@ -146,7 +146,7 @@ export function receiveReply(turn: Turn, from: NodeId, id: number, result: Clien
     callMoved(turn, group ?? null, call)
     return
   }
-  if (result.ok && group !== undefined && isSerializable(call.request))
+  if (result.ok && group !== undefined && (isSerializable(call.request) || isFirstPage(call.request)))
     group.reads.seen = Math.max(group.reads.seen, result.value.header.revision)
   if (isAnswer || call.group === null) finishCall(turn, call, result)
   else takeBackFrom(turn, call.group, call, from)
@@ -385,6 +385,10 @@ const mayBeLentSoon = ({ state, now }: Turn): boolean =>
   state.shards.shards.length > 1 && levelInUse(state) < LENDS_FROM_LEVEL && now < state.levels.unlentUntil
 
 const isSerializable = (request: ClientRequest): boolean => request.kind === 'read' && request.serializable
+
+/** Of the only shard. The next pages are serializable reads at its revision. */
+const isFirstPage = (request: ClientRequest): boolean =>
+  request.kind === 'read' && request.pageBytes !== undefined && request.at === undefined
 
 function awaitCheck(turn: Turn, group: Group, call: Call): void {
   if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')

@@ -19,6 +19,9 @@ export function judgeMemberCommand(state: NodeState, command: MetaCommand, now: 
       return judgePromotion(state, meta, command.node)
     case 'placeShard':
       return meta.placement.replicas === 0 ? 'shardNotPlaced' : null
+    case 'shardPlaced':
+      // From a leader that has not heard of its own removal. Taken for settled, the shard would lose its only copy.
+      return command.nodes.some(node => seatOf(meta, node) === undefined) ? 'memberNotFound' : null
     case 'drainNode':
       return judgeDrain(state, meta, command, now)
     default:

@@ -11,9 +11,11 @@ export function shardsViewOf(state: NodeState): ShardsView | null {
   // There may be thousands: each is looked up once.
   const places = new Map(meta.placement.shards.map(placed => [placed.group, placed]))
   const voters = meta.nodes.filter(({ learner }) => !learner).map(({ id }) => id)
-  const shards = meta.shards.shards.map(({ group, range, epoch }): ShardView => {
+  const shards = meta.shards.shards.map(({ group, range, epoch, replicas }): ShardView => {
     const placed = places.get(group)
     const split = operationOn(meta, group)
+    const move: ShardView['operation'] =
+      placed?.settled === false ? { kind: 'move', from: replicas.map(({ node }) => node) } : { kind: 'none' }
     return {
       group,
       range,
@@ -24,7 +26,9 @@ export function shardsViewOf(state: NodeState): ShardsView | null {
       operation:
         split !== undefined
           ? { kind: 'split', at: split.at, right: split.right }
-          : { kind: isMerging(meta, group) ? 'merge' : placed?.settled === false ? 'move' : 'none' },
+          : isMerging(meta, group)
+            ? { kind: 'merge' }
+            : move,
     }
   })
   return {

@@ -173,7 +173,13 @@ export function waitForSnapshot(machine: GroupMachine): void {
   machine.config = { index: 0, value: NO_MEMBERS }
 }
 
-const NO_MEMBERS: GroupConfig = { voters: [], outgoing: [], learners: [], learnersNext: [], replicas: [] }
+export const NO_MEMBERS: GroupConfig = {
+  voters: [],
+  outgoing: [],
+  learners: [],
+  learnersNext: [],
+  replicas: [],
+}
 
 function configOr(bytes: Uint8Array, index: Index, first: GroupConfig | null): GroupMachine['config'] {
   if (bytes.length > 0) return { index, value: decodeConfig(bytes) }

@@ -310,8 +310,8 @@ export interface Group {
   waitingOffer: WaitingOffer | null
   /** The `range` that an install has cleared, while no row has been written since: the next attempt need not clear it again. */
   cleared: KeyRange | null
-  /** Since this node started. */
-  hasBegunInstall: boolean
+  /** Also without a state: since this node started, a snapshot was begun or a split has written some. */
+  mayHaveRows: boolean
   /** A split has made it, and the store has not synced that yet. Its log takes no entries meanwhile. */
   splitUnsynced: boolean
 }

@@ -216,7 +216,6 @@ function purge(turn: Turn, group: Group): void {
   purgeLog(raft, to)
   countPurged(group.logBytes, to)
   turn.touched.add(group)
-  turn.out.purgeLog = true
 }
 
 /** The tail that stays is bounded twice, by entries and by bytes; of what is not in the store all stays. */

@@ -46,10 +46,12 @@ export class DeadMembers {
   #mayGo({ id, learner }: Member): boolean {
     const map = this.#node.shards()
     if (learner || map === null || !this.#awaySince.has(id)) return false
+    const present = new Set(map.nodes.filter(({ connected }) => connected).map(({ node }) => node))
+    const canSpare = (replicas: readonly NodeId[]): boolean =>
+      !replicas.includes(id) || replicas.filter(node => present.has(node)).length > replicas.length / 2
     return map.shards.every(
-      ({ replicas }) =>
-        !replicas.includes(id) ||
-        replicas.filter(node => !this.#awaySince.has(node)).length > replicas.length / 2,
+      ({ replicas, operation }) =>
+        canSpare(replicas) && (operation.kind !== 'move' || canSpare(operation.from)),
     )
   }
 }

@@ -1,0 +1,120 @@
+import t from 'tap'
+import { groupId, LEVEL, nodeId } from '@kvorum/model'
+import { joinAnswer } from '@kvorum/node'
+import { decodeMetaCommand, encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
+import { entriesTo, holdBack } from './heldBack.js'
+import { reshape, split } from './merges.js'
+import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { ALL, get, pairs, put, reply } from './requests.js'
+import { leadWith } from './threeShards.js'
+
+/** A member acts on an outdated view of who belongs to a shard. */
+
+const FIRST = groupId(1)
+type Three = [MiniNode, MiniNode, MiniNode]
+
+function order(node: MiniNode, command: MetaCommand): void {
+  reply(node.cluster.ask(node, { kind: 'meta', command: encodeMetaCommand(command) }))
+}
+
+const move = (before: bigint[], nodes: bigint[]): MetaCommand => ({
+  kind: 'placeShard',
+  group: FIRST,
+  before: before.map(nodeId),
+  nodes: nodes.map(nodeId),
+  override: false,
+})
+
+function placed(nodes: number, replicas: number): MiniCluster {
+  const cluster = new MiniCluster({ nodes, replicas, oracle: true })
+  cluster.nodesMayEnd = true
+  reply(cluster.ask(cluster.nodes[0]!, put('k', 'v')))
+  cluster.run(500)
+  return cluster
+}
+
+void t.test(
+  'a late report of a move does not shut out the removed member that has the only copy',
+  async t => {
+    const cluster = placed(3, 1)
+    const [first, holder] = cluster.nodes as Three
+    cluster.isLost = parcel =>
+      parcel.kind === 'request' &&
+      parcel.request.kind === 'meta' &&
+      decodeMetaCommand(parcel.request.command).kind === 'shardPlaced'
+    order(first, move([1n], [2n]))
+    cluster.run(1_000)
+    holder.kill()
+    cluster.run(1_000)
+    order(first, { kind: 'removeMember', node: holder.id, strict: true })
+    cluster.isLost = () => false
+    const report = encodeMetaCommand({ kind: 'shardPlaced', group: FIRST, nodes: [holder.id], index: 100 })
+    t.match(cluster.ask(first, { kind: 'meta', command: report }), { error: { code: 'memberNotFound' } })
+    cluster.run(2_000)
+    holder.restart()
+    order(first, { ...move([2n], [3n]), override: true } as MetaCommand)
+    cluster.run(3_000)
+    t.equal(pairs(cluster.ask(first, get(ALL))).length, 1)
+  },
+)
+
+void t.test('a member that is removed during a split stays until the right half has let it go', async t => {
+  const cluster = placed(3, 2)
+  const [first, removed, third] = cluster.nodes as Three
+  leadWith(third, 0)
+  leadWith(first, 1)
+  const replies = holdBack(cluster, (parcel, to) => to === third.id && parcel.kind === 'reply')
+  const entries = holdBack(cluster, entriesTo(removed.id, 2))
+  reply(cluster.ask(third, split('m')))
+  cluster.until(() => cluster.leaderOf(2) !== undefined)
+  order(third, { kind: 'removeMember', node: removed.id, strict: true })
+  cluster.run(3_000)
+  for (const held of [replies, entries]) held.release()
+  cluster.until(() => removed.fatal !== null)
+  t.match(cluster.ask(first, put('x', 'v')), { ok: true })
+})
+
+void t.test('a configuration that was never committed does not keep a replica that has moved', async t => {
+  const cluster = placed(4, 3)
+  const [first, second] = cluster.nodes as Three
+  leadWith(first, 1)
+  cluster.isLost = (parcel, to) => entriesTo(to, 1)(parcel, to)
+  for (let count = 0; count < 30; count++) first.request(put('k', 'lost'))
+  order(second, move([1n, 2n, 3n], [2n, 3n, 4n]))
+  cluster.until(() => first.log.get(FIRST)!.some(({ kind }) => kind === 'config'))
+  first.kill()
+  cluster.isLost = () => false
+  cluster.run(3_000)
+  first.restart()
+  cluster.run(3_000)
+  t.notOk(first.state.groups.has(FIRST))
+})
+
+void t.test('a member that rebuilds its store does not lead by the voters of an old split', async t => {
+  const cluster = new MiniCluster({
+    nodes: 1,
+    oracle: true,
+    limits: { snapshotEntries: 50, catchUpEntries: 50 },
+  })
+  const founder = cluster.nodes[0]!
+  reshape(cluster, split('m'), 2)
+  for (const node of [2n, 3n].map(nodeId)) {
+    const peerUrls = [`http://n${node}`]
+    order(founder, { kind: 'addMember', node, peerUrls, learner: false, strict: false })
+    cluster.join(joinAnswer(founder.state, { peerUrls, incarnation: NO_INCARNATION, level: LEVEL }))
+    cluster.run(2_000)
+  }
+  // Until the snapshots that were sent no longer hold the log.
+  cluster.run(11_000)
+  for (let count = 0; count < 300; count++) reply(cluster.ask(founder, put('x', 'v')))
+  founder.kill()
+  founder.rows.clear()
+  const news = holdBack(cluster, parcel => parcel.kind === 'raft' && parcel.group === 2)
+  founder.restart()
+  cluster.run(3_000)
+  t.not(founder.state.groups.get(groupId(2))!.raft!.role, 'leader')
+  news.release()
+  for (const { id } of cluster.nodes.slice(1)) founder.put({ kind: 'peerUp', node: id })
+  cluster.run(3_000)
+  t.match(pairs(cluster.ask(founder, get(ALL))), ['x=v'])
+})
