@@ -4,6 +4,7 @@ import { pb } from '@kvorum/protocol'
 import type { Answer, OpenRegistry } from '@kvorum/server'
 import type { Connection } from './connection.js'
 import type { Io } from './io.js'
+import { isPassing } from './passing.js'
 
 /** How a server of this program asks a discovery service: as a client of that cluster. */
 export const registryOver =
@@ -16,8 +17,8 @@ export const registryOver =
         return { kind: 'answer', value: await question(connection) }
       } catch (error) {
         // All that is asked may be repeated.
-        const { message, retryable, indeterminate } = error as KvorumError
-        return { kind: retryable || indeterminate ? 'away' : 'refused', problem: message }
+        const { message } = error as KvorumError
+        return { kind: isPassing(error) ? 'away' : 'refused', problem: message }
       }
     }
     return {

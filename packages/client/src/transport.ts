@@ -219,7 +219,7 @@ export class Transport {
   ): unknown {
     if (!isServiceError(error)) return error
     const failure = classify(error, kind)
-    if (failure.retryable || failure.indeterminate) endpoint.avoid()
+    if (failure.retryable || (failure.indeterminate && failure.code !== 'ERR_KV_NO_SPACE')) endpoint.avoid()
     if (refusesToken(error.details) && !renewed && this.#session.renew(headers))
       return atOnce(failure, new TokenRefused())
     if (failure.code !== 'ERR_KV_LEARNER') return failure

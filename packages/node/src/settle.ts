@@ -147,7 +147,10 @@ function takeProposing(turn: Turn, group: Group): Call[] {
       queueForRevision(turn, group, call)
     else if (call.stamp !== null && call.request.kind === 'write' && isFrozen(group.machine))
       turnAway(turn, group, call)
-    else ready.push(call)
+    else {
+      ready.push(call)
+      if (call.request.kind === 'leaseRevoke') group.leases?.ending.add(call.request.id)
+    }
   }
   return ready
 }
@@ -191,6 +194,7 @@ function refuseUnknown(turn: Turn, group: Group, call: Call): void {
 
 function refuseProposal(turn: Turn, group: Group, call: Call, refusal: string): void {
   stampUnused(group, call)
+  if (call.request.kind === 'leaseRevoke') group.leases?.ending.delete(call.request.id)
   if (refusal === 'busy') failCall(turn, call, 'tooManyRequests')
   else awaitLeader(turn, group, call)
 }

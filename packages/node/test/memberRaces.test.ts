@@ -46,9 +46,14 @@ void t.test(
     cluster.run(1_000)
     holder.kill()
     cluster.run(1_000)
-    order(first, { kind: 'removeMember', node: holder.id, strict: true })
+    first.request({
+      kind: 'meta',
+      command: encodeMetaCommand({ kind: 'removeMember', node: holder.id, strict: true }),
+    })
     cluster.isLost = () => false
     const report = encodeMetaCommand({ kind: 'shardPlaced', group: FIRST, nodes: [holder.id], index: 100 })
+    t.match(cluster.ask(first, { kind: 'meta', command: report }), { error: { code: 'shardBusy' } })
+    cluster.run(100)
     t.match(cluster.ask(first, { kind: 'meta', command: report }), { error: { code: 'memberNotFound' } })
     cluster.run(2_000)
     holder.restart()

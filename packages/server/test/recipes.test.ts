@@ -236,10 +236,10 @@ t.test('lock: joining and leaving survive the loss of a leader', t =>
     await caller.call(LOCK, { name, lease: await grant(caller, 1n) })
     const lease = await grant(caller, 2n)
     const request = node.request.bind(node)
-    const fates = ['unanswered', 'answered', 'lost']
+    const fates = ['unanswered', 'lost']
     node.request = async (asked, options) => {
       const fate = asked.kind === 'write' ? fates.shift() : undefined
-      if (fate === undefined || fate === 'answered') return request(asked, options)
+      if (fate === undefined) return request(asked, options)
       if (fate === 'unanswered') await request(asked, options)
       return refuse('timeoutConnectionLost', { outcome: 'unknown' })
     }

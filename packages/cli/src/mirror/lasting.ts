@@ -7,6 +7,7 @@ import { byRevision, opOf, reasonOf, sizeOf, TXN_BYTES_MAX, type MirrorPlan, typ
 import type { Position } from './position.js'
 import { hasOrderedProgress } from './progress.js'
 import { differences, isCopied, type Side } from './reconcile.js'
+import { isPassing } from '../passing.js'
 
 type Op = Init<pb.RequestOp>
 
@@ -218,7 +219,7 @@ export class LastingMirror {
       try {
         return await this.#position.write(part, revision)
       } catch (error) {
-        if (!(error instanceof KvorumError) || !(error.retryable || error.indeterminate)) throw error
+        if (!isPassing(error)) throw error
         await this.#told.again(error.message, failures)
       }
     }

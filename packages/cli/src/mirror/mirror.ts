@@ -1,8 +1,8 @@
-import { KvorumError } from '@kvorum/client'
 import { concatBytes } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import type { RequestedRange } from '../keyRange.js'
+import { isPassing } from '../passing.js'
 
 export interface MirrorPlan {
   readonly range: RequestedRange
@@ -125,7 +125,7 @@ async function untilWritten(destination: Connection, success: readonly Op[], tol
       await destination.call('etcdserverpb.KV/Txn', { success })
       return
     } catch (error) {
-      if (!(error instanceof KvorumError) || !(error.retryable || error.indeterminate)) throw error
+      if (!isPassing(error)) throw error
       await told.again(error.message, failures)
     }
   }

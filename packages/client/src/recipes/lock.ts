@@ -95,8 +95,7 @@ export function inTurn(
   checkNames('lock', options)
   const value = bytesOf('the value of a lock', options.value ?? EMPTY)
   return takePlace(db, folder, value, options, async (place, signal) => {
-    for (;;) {
-      // With values, because a server may leave the leases out of a list of keys only.
+    for (let keysOnly = true; ;) {
       const line = await db.range(
         { prefix: folder },
         {
@@ -104,12 +103,19 @@ export function inTurn(
           sortBy: 'create',
           order: 'descending',
           limit: Math.min(places + 1, Number.MAX_SAFE_INTEGER),
+          keysOnly,
           signal,
         },
       )
       const [own = null, ...before] = line.entries
       confirmPlace(place, own)
-      for (const entry of before) if (entry.lease === 0n) throw notInLine(entry)
+      const stray = before.find(({ lease }) => lease === 0n)
+      if (stray !== undefined) {
+        if (!keysOnly) throw notInLine(stray)
+        // A server may leave the leases out of a list of keys only.
+        keysOnly = false
+        continue
+      }
       if (before.length < places) return
       // These alone fill all places. Until one of them goes, there is no use in reading the line again.
       const ahead = new Set(before.map(({ key }) => toKeyString(key)))

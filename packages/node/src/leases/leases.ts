@@ -24,6 +24,8 @@ export interface LeaseClock {
   readonly heap: Heap<{ readonly due: Millis; readonly id: LeaseId }>
   /** Revocation proposed; a renewal comes too late. */
   readonly revoking: Set<LeaseId>
+  /** A revocation is in the log, and not applied. A new grant of the id may be behind it. */
+  readonly ending: Set<LeaseId>
   /** Revocations of expired leases, oldest first; some may be over. */
   expiries: Call[]
   /** Expired leases whose end is a transaction, oldest first. They wait for each other, and hold up no other lease. */
@@ -37,6 +39,7 @@ export const createLeaseClock = (): LeaseClock => ({
   deadlines: new Map(),
   heap: [],
   revoking: new Set(),
+  ending: new Set(),
   expiries: [],
   spread: new Set(),
   spreadDue: 0,
@@ -46,6 +49,7 @@ export function disarmLeases(clock: LeaseClock): void {
   clock.armed = false
   clock.deadlines.clear()
   clock.revoking.clear()
+  clock.ending.clear()
   clock.heap.length = 0
   clock.expiries = []
   clock.spread.clear()
@@ -64,6 +68,7 @@ export function armLeases(turn: Turn, group: Group): void {
 export function leaseApplied(turn: Turn, group: Group, id: LeaseId): void {
   const { leases } = group
   const shard = shardOfGroup(group)
+  leases?.ending.delete(id)
   if (leases === null || shard === null || !leases.armed) return
   const lease = shard.leases.get(id)
   if (lease !== undefined) {
@@ -148,22 +153,31 @@ export function nextLeaseDue(group: Group): Millis {
   return isFull ? Math.max(expiries[0]!.due, due) : due
 }
 
+/** Already when a keep-alive arrives: its answer has to wait for the state machine, and expiry does not. */
+export function extendLease(group: Group, { arrived }: Call, id: LeaseId): void {
+  const { leases } = group
+  const lease = shardOfGroup(group)?.leases.get(id)
+  if (lease === undefined || leases?.armed !== true || leases.revoking.has(id)) return
+  const due = arrived + lease.ttl * 1000
+  if (due > (leases.deadlines.get(id) ?? 0)) setDeadline(leases, id, due)
+}
+
 /** Leadership was confirmed after the call arrived: the lease lives at least its full time from the arrival on. */
 export function renewLease(turn: Turn, group: Group, call: Call, id: LeaseId): void {
   const { leases } = group
   const shard = shardOfGroup(group)
   const lease = shard?.leases.get(id)
-  // What is given now could be taken away by a decision that has been made already.
-  if (lease !== undefined && isLeaseEnding(group.machine.revisions.transactions, id)) {
+  // What is given now could be taken away by a decision that has been made already, in this term or an earlier one.
+  if (
+    lease !== undefined &&
+    (leases?.armed === false || isLeaseEnding(group.machine.revisions.transactions, id))
+  ) {
     awaitLeader(turn, group, call)
     return
   }
   const dead = lease === undefined || leases === null || leases.revoking.has(id)
   const ttl = dead ? 0 : lease.ttl
-  if (!dead && leases.armed) {
-    const due = call.arrived + ttl * 1000
-    if (due > (leases.deadlines.get(id) ?? 0)) setDeadline(leases, id, due)
-  }
+  extendLease(group, call, id)
   answerCall(
     turn,
     call,

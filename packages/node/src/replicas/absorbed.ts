@@ -11,7 +11,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync } from '../store/flush.js'
 import { stopBorrowing } from '../transactions/lending.js'
 import { restartMerged } from '../watch/merged.js'
-import { areClaimsKnown, isServedByOther, NO_KEYS } from './claims.js'
+import { areClaimsKnown, isServedByOther, keysToClear, NO_KEYS } from './claims.js'
 import { closeReplica } from './replicas.js'
 
 /** Removes what this node still has of shards that were merged into others. Part of the duties. */
@@ -48,7 +48,9 @@ function isUseless(state: NodeState, { raft, quarantined, range }: Group): boole
 /** Behind the mark of a snapshot, so that a restart finds a replica without a state, and begins again. */
 function discard(turn: Turn, group: Group): void {
   const { state } = turn
-  const rows = { group: group.id, range: group.range ?? NO_KEYS, hasAllVersions: hasState(group) }
+  const claimed = group.range ?? NO_KEYS
+  const range = hasState(group) ? claimed : keysToClear(state, claimed, group.id)
+  const rows = { group: group.id, range, hasAllVersions: hasState(group) }
   assert(
     !isServedByOther(state, rows.range, group.id),
     () => `the old replica of shard ${group.id} has keys that another replica of this node serves`,

@@ -21,6 +21,7 @@ import { isElsewhere, isOverdue, mayHaveLeft, noteRemote, placeElsewhere } from 
 import { awaitsMerge, hasKeysOf, learnRoute } from '../calls/routing.js'
 import { awaitLeader, enterStage } from '../calls/stages.js'
 import { moveLeader } from '../consensus/moveLeader.js'
+import { extendLease } from '../leases/leases.js'
 import { revokeLease } from '../leases/revoke.js'
 import { hashForCall } from '../reads/hashing.js'
 import { answersAged } from '../reads/agedReads.js'
@@ -360,8 +361,10 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   else if (asksAround(turn, group, call)) placeElsewhere(turn, group.id, call)
   else if (!leads(group)) sendToLeader(turn, group, call)
   else if (request.kind === 'sessionOpen' && mayBeLentSoon(turn)) turn.state.levels.unlent.push(call)
-  else if (request.kind === 'leaseKeepAlive' || request.kind === 'leaseTimeToLive' || request.kind === 'rows')
+  else if (request.kind === 'leaseKeepAlive') {
+    extendLease(group, call, request.id)
     queueRead(turn, group, call)
+  } else if (request.kind === 'leaseTimeToLive' || request.kind === 'rows') queueRead(turn, group, call)
   else if (asksForUnknownSession(group, request)) queueRead(turn, group, call)
   else if (request.kind === 'oracle') queueForOracle(turn, group, call, request.ask)
   else if (request.kind === 'transactionRead' || request.kind === 'history')

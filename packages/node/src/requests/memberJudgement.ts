@@ -1,5 +1,12 @@
-import type { ErrorCode, Millis, NodeId } from '@kvorum/model'
-import { seatOf, wantedSeats, type MemberCommand, type MetaCommand, type MetaState } from '@kvorum/placement'
+import { META_GROUP, type ErrorCode, type Millis, type NodeId } from '@kvorum/model'
+import {
+  decodeMetaCommand,
+  seatOf,
+  wantedSeats,
+  type MemberCommand,
+  type MetaCommand,
+  type MetaState,
+} from '@kvorum/placement'
 import { mayDrain } from '../shards/balanceView.js'
 import { metaOf } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
@@ -21,12 +28,24 @@ export function judgeMemberCommand(state: NodeState, command: MetaCommand, now: 
       return meta.placement.replicas === 0 ? 'shardNotPlaced' : null
     case 'shardPlaced':
       // From a leader that has not heard of its own removal. Taken for settled, the shard would lose its only copy.
+      if (command.nodes.length === 1 && mayBeRemoving(state)) return 'shardBusy'
       return command.nodes.some(node => seatOf(meta, node) === undefined) ? 'memberNotFound' : null
     case 'drainNode':
       return judgeDrain(state, meta, command, now)
     default:
       return null
   }
+}
+
+/** Whether the meta group, which this node leads, may have a removal that it has not applied. */
+function mayBeRemoving({ groups }: NodeState): boolean {
+  const { machine, ledTerm, proposing, proposals } = groups.get(META_GROUP)!
+  return (
+    machine.appliedTerm !== ledTerm ||
+    [...proposing, ...proposals.entries().map(([, { call }]) => call)].some(
+      ({ request }) => request.kind === 'meta' && decodeMetaCommand(request.command).kind === 'removeMember',
+    )
+  )
 }
 
 const isPresent = (state: NodeState, node: NodeId): boolean =>

@@ -32,8 +32,8 @@ export function refuseWrite(turn: Turn, group: Group, call: Call, refusal: Refus
 }
 
 /** A session keeps the refusal of a write that was in the log. */
-const isSaved = ({ request, mayHaveEffect }: Call): boolean =>
-  mayHaveEffect && request.kind === 'write' && isOfSession(request.command)
+const isSaved = ({ request, stage }: Call): boolean =>
+  stage === 'apply' && request.kind === 'write' && isOfSession(request.command)
 
 /** Part of the duties, and of every change of alarms. */
 export function tellRefused(turn: Turn): void {

@@ -20,9 +20,11 @@ export function mayGoOn(turn: Turn, call: Call, task: Task): boolean {
   return false
 }
 
-/** The lease that expired is gone already. Its id may have been granted again. */
+/** The lease that expired is gone already, or about to be. Its id may have been granted again. */
 export const isLateExpiry = ({ leases }: Group, { origin, request }: Call): boolean =>
-  origin.kind === 'self' && request.kind === 'leaseRevoke' && leases?.revoking.has(request.id) !== true
+  origin.kind === 'self' &&
+  request.kind === 'leaseRevoke' &&
+  (leases?.revoking.has(request.id) !== true || leases.ending.has(request.id))
 
 /**
  * How many shards take part in the ends of leases that this node coordinates, until all of them have ended their part. Those older

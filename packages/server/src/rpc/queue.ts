@@ -1,6 +1,6 @@
 import { EMPTY, LIMITS, NO_LEASE, ok, pointRange, refuse } from '@kvorum/model'
 import type { ErrorCode, KvError, Result, Revision } from '@kvorum/model'
-import { pb } from '@kvorum/protocol'
+import { pb, type Init } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { trusted } from '../services/trusted.js'
 import { ask } from './ask.js'
@@ -81,7 +81,7 @@ export async function takePlace(
     success: [{ request_put: { key, value, lease } }],
     failure: [{ request_range: { key } }],
   }
-  const taken = await acrossLeaders(() => ask(edge, TXN, txn, patient))
+  const taken = await join(edge, txn, patient)
   if (!taken.ok) return taken
   const { header, succeeded = false, responses = [] } = taken.value
   const before = succeeded ? undefined : responses[0]?.response_range?.kvs?.[0]
@@ -94,6 +94,16 @@ export async function takePlace(
     found: succeeded ? null : (before?.value ?? EMPTY),
     header,
   })
+}
+
+type Joined = Result<ResponseOf<typeof TXN>>
+
+/** After the loss of a leader it only looks for the key. If it joined again, the first attempt could recreate a released key. */
+async function join(edge: Edge, txn: Init<pb.TxnRequest>, call: Caller): Promise<Joined> {
+  const sent = await ask(edge, TXN, txn, call)
+  if (sent.ok || !LEADER_LOST.has(sent.error.code)) return sent
+  const found = await ask(edge, TXN, { ...txn, success: [] }, call)
+  return found.ok && found.value.succeeded !== true ? found : sent
 }
 
 /** Leaves the queue, whatever has become of the client or its rights. Best effort: what stays goes with its lease. */
@@ -111,12 +121,10 @@ const LEADER_LOST: ReadonlySet<ErrorCode> = new Set(['timeoutConnectionLost', 't
 const ATTEMPTS_MAX = 3
 
 /** For a write that is safe to repeat. A key that no call waits with would block the queue until its lease ends. */
-async function acrossLeaders<Value>(write: () => Promise<Result<Value>>): Promise<Result<Value>> {
-  for (let attempt = 1; ; attempt++) {
+async function acrossLeaders(write: () => Promise<Result<unknown>>): Promise<void> {
+  for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
     const result = await write()
-    if (result.ok) return result
-    if (LEADER_LOST.has(result.error.code) && attempt < ATTEMPTS_MAX) continue
-    return attempt === 1 ? result : { ok: false, error: { ...result.error, outcome: 'unknown' } }
+    if (result.ok || !LEADER_LOST.has(result.error.code)) return
   }
 }
 
