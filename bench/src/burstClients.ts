@@ -3,7 +3,7 @@ import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from 'node
 import { parentPort, workerData } from 'node:worker_threads'
 import { HOST } from './loopback.js'
 
-/** A thread with many clients. It reports when they are connected, sends one call on each, and reports how many failed. */
+/** A thread with many clients. It reports when they are connected, sends one call on each when told to, and reports how many failed. */
 export interface BurstJob {
   readonly port: number
   readonly path: string
@@ -40,6 +40,7 @@ while (sessions.length < job.clients) {
   sessions.push(session.on('error', () => undefined))
 }
 parentPort!.postMessage(null)
+await once(parentPort!, 'message')
 const results = await Promise.all(
   sessions.map((session, at) => succeeds(session, job.path, bodies[at % bodies.length]!)),
 )

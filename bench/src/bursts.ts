@@ -2,16 +2,15 @@ import { once } from 'node:events'
 import { parseArgs } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import type { BurstJob } from './burstClients.js'
+import { BURST_HEAD, measureBurst } from './burstCost.js'
 import { isInstalled, type Cluster } from './cluster.js'
 import { Clusters } from './clusters.js'
 import { useEtcd } from './etcd.js'
 import { fill } from './fill.js'
-import { leaderChanges, probe } from './listTrials.js'
 import { machineLine, versionOf } from './machine.js'
 import { listRequest, METHOD, putRequest, rangeRequest } from './messages.js'
 import { positive } from './options.js'
-import { ResidentPeak } from './processes.js'
-import { figure, markdownTable } from './table.js'
+import { markdownTable } from './table.js'
 
 /** Many clients send the leader one request for 1 MB each, all at the same moment. */
 const USAGE = `npm run bench:bursts -- [options]
@@ -21,16 +20,7 @@ const USAGE = `npm run bench:bursts -- [options]
 
 const BIG_PUT = putRequest(Buffer.from('big'), Buffer.alloc(1_000_000, 'v'))
 const LIST = { prefix: 'list/', keys: 1_000, valueBytes: 1_000 }
-const HEAD = [
-  'load',
-  'system',
-  'clients',
-  'failed',
-  'seconds',
-  'slowest small put s',
-  'leader changes',
-  'peak MB',
-]
+const HEAD = ['load', 'system', 'clients', ...BURST_HEAD]
 
 type Load = Omit<BurstJob, 'port'>
 
@@ -54,27 +44,16 @@ async function measure(cluster: Cluster, load: Load): Promise<string[]> {
   const connection = await cluster.connect(leader)
   await connection.call(METHOD.put, BIG_PUT)
   await fill(connection, LIST)
-  const changes = await leaderChanges(cluster, leader)
+  connection.close()
   const workerData: BurstJob = { port: cluster.port(leader), ...load }
   const worker = new Worker(new URL('burstClients.js', import.meta.url), { workerData })
   await once(worker, 'message')
-  const peak = new ResidentPeak(() => [cluster.pid(leader)], 'RssAnon')
-  const begun = performance.now()
-  let isOver = false
-  const puts = probe(connection, METHOD.put, putRequest(Buffer.from('small'), Buffer.of(1)), () => isOver)
-  const [failed] = (await once(worker, 'message')) as [number]
-  const seconds = (performance.now() - begun) / 1_000
-  isOver = true
-  const small = await puts
-  connection.close()
+  const row = await measureBurst(cluster, async () => {
+    worker.postMessage(null)
+    return ((await once(worker, 'message')) as [number])[0]
+  })
   await worker.terminate()
-  return [
-    String(failed + small.failed),
-    figure(seconds),
-    figure(small.max / 1_000),
-    String((await leaderChanges(cluster, leader)) - changes),
-    figure(peak.stop() / 1e6),
-  ]
+  return row
 }
 
 async function measureAll(clients: number, only: string): Promise<void> {

@@ -1,8 +1,7 @@
 import t from 'tap'
-import { leaseId } from '@kvorum/model'
+import { groupId, leaseId } from '@kvorum/model'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { leader, put, reply } from './requests.js'
-import { leadWith } from './threeShards.js'
 
 /** A lease's deadline passes while its leader is slow to apply. */
 
@@ -39,10 +38,10 @@ void t.test('a leader that was elected again does not renew a lease that it has 
   const { cluster } = node
   const renewal = node.request({ kind: 'leaseKeepAlive', id })
   cluster.run(3_500)
-  leadWith(
-    cluster.nodes.find(other => other !== node)!,
-    1,
-  )
-  leadWith(node, 1)
+  const group = node.state.groups.get(groupId(1))!
+  const { ledTerm } = group
+  node.request({ kind: 'moveLeader', group: group.id, to: cluster.nodes.find(other => other !== node)!.id })
+  // The only shard goes back to the leader of the meta group.
+  cluster.until(() => group.ledTerm > ledTerm, 1_000)
   t.match(reply(node.resultOf(renewal)), { ttl: 0 })
 })

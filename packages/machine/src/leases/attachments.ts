@@ -22,6 +22,7 @@ import {
   parseHistoryKey,
   pastKey,
 } from '../rows/rowKeys.js'
+import { nextSlice } from '../rows/slices.js'
 import type { Step } from '../rows/step.js'
 import { getRows, scanRows, type View } from '../rows/view.js'
 
@@ -44,12 +45,15 @@ export interface AttachmentCursor {
   /** What is left of the history rows of the revision being written; null: there are none, or no more. */
   changed: { gte: Uint8Array; lt: Uint8Array } | null
   attached: { gte: Uint8Array; lt: Uint8Array } | null
+  /** Of the next page. */
+  versionsMax: number
 }
 
 export const openAttachments = (range: KeyRange, lease: LeaseId, applying: Revision): AttachmentCursor => ({
   range,
   lease,
   applying,
+  versionsMax: VERSIONS_MAX,
   changed: applying === 0 ? null : { gte: historyStart(applying), lt: historyStart(applying + 1) },
   attached: attachmentRows(range, lease),
 })
@@ -66,10 +70,14 @@ export const attachmentScan = (rows: { gte: Uint8Array; lt: Uint8Array }) => ({
 export function* nextAttached(view: View, cursor: AttachmentCursor): Step<KeyValue[] | null> {
   if (cursor.changed !== null) return yield* nextChanged(view, cursor, cursor.changed)
   if (cursor.attached === null) return null
-  const page = (yield* scanRows(view, [attachmentScan(cursor.attached)]))[0]!
+  const page = (yield* scanRows(view, [
+    { ...attachmentScan(cursor.attached), rowsMax: cursor.versionsMax },
+  ]))[0]!
   cursor.attached = page.next === null ? null : { ...cursor.attached, gte: page.next }
   const keys = page.rows.map(attachedKeyOf)
   const rows = yield* getRows(view, keys.map(currentKey))
+  const bytes = rows.reduce((sum, row) => sum + (row?.length ?? 0), 0)
+  if (rows.length > 0) cursor.versionsMax = Math.min(VERSIONS_MAX, nextSlice(rows.length, bytes))
   const found: KeyValue[] = []
   keys.forEach((key, i) => {
     const row = rows[i] ?? null
@@ -92,10 +100,14 @@ export function skipAttached(cursor: AttachmentCursor, range: KeyRange): void {
 }
 
 /** As `nextAttached`, but much faster: it neither reads the versions nor checks that they exist. */
-export function* nextAttachedKeys(view: View, cursor: AttachmentCursor): Step<Uint8Array[] | null> {
+export function* nextAttachedKeys(
+  view: View,
+  cursor: AttachmentCursor,
+  rowsMax = KEYS_MAX,
+): Step<Uint8Array[] | null> {
   if (view.past()) return (yield* nextAttached(view, cursor))?.map(({ key }) => key) ?? null
   if (cursor.attached === null) return null
-  const page = (yield* scanRows(view, [{ ...attachmentScan(cursor.attached), rowsMax: KEYS_MAX }]))[0]!
+  const page = (yield* scanRows(view, [{ ...attachmentScan(cursor.attached), rowsMax }]))[0]!
   cursor.attached = page.next === null ? null : { ...cursor.attached, gte: page.next }
   return page.rows.map(attachedKeyOf)
 }
@@ -143,9 +155,9 @@ export function* leaseKeys(reader: Reader, lease: LeaseId): Step<Result<Uint8Arr
   const keys: Uint8Array[] = []
   let charge = 0
   for (;;) {
-    const page = yield* nextAttached(reader.view, cursor)
+    const page = yield* nextAttachedKeys(reader.view, cursor)
     if (page === null) return ok(keys.sort(compareBytes))
-    for (const { key } of page) {
+    for (const key of page) {
       charge += key.length + 16
       if (charge > reader.responseBytesMax) return refuse('responseTooLarge')
       keys.push(key)

@@ -10,7 +10,7 @@ import {
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
 import type { Machine } from '../state/machine.js'
-import { nextAttached, openAttachments, skipAttached } from './attachments.js'
+import { nextAttachedKeys, openAttachments, skipAttached } from './attachments.js'
 
 /**
  * Who attaches a key to a lease, or ends the lease, decides over all its keys: they must all be in `writable`.
@@ -26,12 +26,13 @@ export function* checkAttached(
   for (const lease of leasesIn(command)) {
     const cursor = openAttachments(machine.range, lease, machine.applying)
     for (;;) {
-      const page = yield* nextAttached(view, cursor)
+      // The page that was prefetched.
+      const page = yield* nextAttachedKeys(view, cursor, cursor.versionsMax)
       if (page === null) break
-      for (const { key } of page) {
+      for (const key of page) {
         const allowed = writable.find(range => rangeContains(range, key))
         if (allowed === undefined) return refuse('permissionDenied').error
-        if (key === page.at(-1)!.key) skipAttached(cursor, allowed)
+        if (key === page.at(-1)) skipAttached(cursor, allowed)
       }
     }
   }

@@ -18,6 +18,7 @@ import {
 import { CorruptRecordError } from '../rows/corrupt.js'
 import { decodeCurrent, decodeHistory, decodePast, type HistoryRecord } from '../rows/record.js'
 import { currentKey, historyStart, type HistoryKey, parseHistoryKey, pastKey } from '../rows/rowKeys.js'
+import { nextSlice } from '../rows/slices.js'
 import type { Step } from '../rows/step.js'
 import { getRows, scanRows } from '../rows/view.js'
 import { skipToChange } from './nextChange.js'
@@ -46,7 +47,7 @@ export interface History {
   readonly next: Revision
 }
 
-/** Versions are fetched for this many changes at a time. */
+/** Versions are fetched for at most this many changes at a time. */
 const CHANGES_MAX = 64
 
 type Change = HistoryKey & HistoryRecord
@@ -67,12 +68,14 @@ export function* readHistory(
   let bytes = 0
   /** What `bytes` was before the open revision. */
   let before = 0
+  let slice = 1
   let gte = historyStart(from)
   const lt = historyStart(last + 1)
   for (;;) {
     const page = (yield* scanRows(reader.view, [{ gte, lt, ...PAGE }]))[0]!
     const changes = parseChanges(reader.checksum, page.rows, range)
-    for (const { change, event } of yield* loadEvents(reader, changes, options.prev === true)) {
+    const loaded: WatchEvent[] = []
+    for (const [at, change] of changes.entries()) {
       if (open !== null && open.revision !== change.revision) {
         done.push(open)
         open = null
@@ -80,11 +83,19 @@ export function* readHistory(
           return ok({ events: done, next: done[done.length - 1]!.revision + 1 })
         }
       }
+      if (loaded.length === 0) {
+        loaded.push(...(yield* loadEvents(reader, changes.slice(at, at + slice), options.prev === true)))
+        slice = nextSlice(
+          loaded.length,
+          loaded.reduce((sum, each) => sum + bytesOf(each), 0),
+        )
+      }
+      const event = loaded.shift()!
       if (open === null) before = bytes
       open ??= { revision: change.revision, events: [], positions: [] }
       open.events.push(event)
       open.positions.push(change.position)
-      bytes += chargeOf(event.kv) + (event.prev === null ? 0 : chargeOf(event.prev))
+      bytes += bytesOf(event)
       if (bytes - before > (options.revisionBytesMax ?? Infinity)) return refuse('responseTooLarge')
     }
     if (page.next === null) break
@@ -96,6 +107,8 @@ export function* readHistory(
   if (open !== null) done.push(open)
   return ok({ events: done, next: Math.max(from, last + 1) })
 }
+
+const bytesOf = ({ kv, prev }: WatchEvent): number => chargeOf(kv) + (prev === null ? 0 : chargeOf(prev))
 
 const PAGE = { reverse: false, values: true, rowsMax: CHANGES_MAX, bytesMax: LIMITS.pageBytesMax }
 
@@ -113,11 +126,7 @@ function parseChanges(
   return changes
 }
 
-function* loadEvents(
-  reader: Reader,
-  changes: readonly Change[],
-  withPrev: boolean,
-): Step<{ change: Change; event: WatchEvent }[]> {
+function* loadEvents(reader: Reader, changes: readonly Change[], withPrev: boolean): Step<WatchEvent[]> {
   const wanted: Uint8Array[] = []
   for (const change of changes) {
     if (change.kind === 'put') wanted.push(currentKey(change.key), pastKey(change.key, change.revision))
@@ -131,7 +140,7 @@ function* loadEvents(
     const prev = hasPrev(reader, change, withPrev)
       ? pastVersion(reader, change, change.prev, rows[next++]!)
       : null
-    return { change, event: { kind: change.kind, kv, prev } }
+    return { kind: change.kind, kv, prev }
   })
 }
 

@@ -13,20 +13,30 @@ import {
   unreachable,
 } from '@kvorum/model'
 import { lookupMany, lookupNow, nextPage, openCursor } from '../reads/visible.js'
+import { nextSlice } from '../rows/slices.js'
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
 
 const ABSENT: KeyValue = { key: EMPTY, create: 0, mod: 0, version: 0, value: EMPTY, lease: NO_LEASE }
 
+const FIRST_SLICE = 8
+
 /** Whether all guards hold in the state before the transaction. */
 export function* comparesHold(view: View, revision: Revision, compares: readonly Compare[]): Step<boolean> {
   const points = compares.filter(({ range }) => isPoint(range))
-  const found = yield* lookupMany(
-    view,
-    points.map(({ range }) => range.start),
-    revision,
-  )
-  if (!points.every((compare, i) => holdsForKey(compare, found[i] ?? null))) return false
+  for (let count = FIRST_SLICE; points.length > 0;) {
+    const some = points.splice(0, count)
+    const found = yield* lookupMany(
+      view,
+      some.map(({ range }) => range.start),
+      revision,
+    )
+    if (!some.every((compare, i) => holdsForKey(compare, found[i] ?? null))) return false
+    count = nextSlice(
+      count,
+      found.reduce((sum, kv) => sum + (kv?.value.length ?? 0), 0),
+    )
+  }
   for (const compare of compares) {
     if (!isPoint(compare.range) && !(yield* holdsForRange(view, revision, compare))) return false
   }

@@ -17,9 +17,6 @@ import {
   isLong,
   keepRows,
   keysSnapshot,
-  notInMemory,
-  prefetch,
-  prefetchPut,
   showCommand,
   type Applied,
 } from '@kvorum/machine'
@@ -63,6 +60,7 @@ import { waitForLocks } from '../transactions/lockOrder.js'
 import { answerAlarm, recheckAlarms } from '../requests/alarmChanges.js'
 import { alarmsChanged } from '../upkeep/alarms.js'
 import { publish } from '../watch/publish.js'
+import { nextWindow, windowFetched } from './fetchWindow.js'
 import { joinNeeds } from './jointNeed.js'
 import { earlierProposalsLost, proposalLost } from './lostProposal.js'
 import { applyPut } from './putApply.js'
@@ -101,17 +99,20 @@ const SHARD_CHARGE_BYTES = 8
 const replyChargeOf = ({ result }: Applied): number =>
   result.ok && result.value.length >= LIMITS.largeReadBytes ? result.value.length / 16 : 0
 
+/** It waits for the store: applying on would only move the queue into memory. */
+const isOverlayFull = ({ overlay, options }: NodeState): boolean =>
+  overlayBytes(overlay) > options.limits.overlayBytesMax
+
 /** Takes up the next batch if there is one, and applies as much as one turn may. */
 export function driveApply(turn: Turn, group: Group): void {
   const { raft, machine, applying } = group
   if (raft === null || applying.waiting || machine.installing || group.quarantined !== null) return
+  if (isOverlayFull(turn.state)) return
   if (applying.at < applying.batch.length) {
     applyOn(turn, group)
     return
   }
-  // The overlay waits for the store: applying on would only move the queue into memory.
   const { limits } = turn.state.options
-  if (overlayBytes(turn.state.overlay) > limits.overlayBytesMax) return
   const entries = committedEntries(raft, limits.applyBytesMax)
   if (entries.length === 0) {
     // The next ones are only on disk: raft has to be asked what to read, in this turn.
@@ -125,7 +126,7 @@ export function driveApply(turn: Turn, group: Group): void {
   }
   applying.batch = batch
   applying.at = 0
-  applying.fetched = false
+  applying.fetchedTo = 0
   applying.scannedAt = Infinity
   applying.since = turn.now
   enterApply(turn, group, applying.batch)
@@ -135,7 +136,7 @@ export function driveApply(turn: Turn, group: Group): void {
 /** Puts whose keys are in memory need no fetch; what comes behind the first other entry has one together. */
 function applyOn(turn: Turn, group: Group): void {
   const { applying } = group
-  if (!applying.fetched) {
+  if (applying.at >= applying.fetchedTo) {
     while (applying.at < applying.batch.length && turn.applyBytesLeft > 0 && putNext(turn, group));
     if (applying.at < applying.batch.length && turn.applyBytesLeft > 0) {
       fetchBatch(turn, group)
@@ -152,6 +153,7 @@ function putNext(turn: Turn, group: Group): boolean {
   if (pending.put === null || !applyPut(turn, group, pending.entry, pending.put)) return false
   turn.applyBytesLeft -= chargeOf(pending.entry)
   noticeSlowApply(turn, group, pending, applying.since)
+  pending.prefetched = null
   applying.at++
   return true
 }
@@ -166,17 +168,11 @@ function stopAtUnknown(turn: Turn, group: Group, { entry, problem }: NonNullable
 }
 
 function fetchBatch(turn: Turn, group: Group): void {
-  const { applying, machine } = group
+  const { applying } = group
   const { overlay } = turn.state
-  const rest = applying.batch.slice(applying.at)
-  applying.fetched = true
-  const needs = rest.map(pending => {
-    if (machine.shard === null) return NOTHING
-    // Asking a put for its command would decode it.
-    if (pending.put !== null) return prefetchPut(overlay, pending.put)
-    const { command, header } = pending
-    return command === null ? NOTHING : notInMemory(overlay, prefetch(machine.shard, command, header))
-  })
+  const needs = nextWindow(turn.state, group)
+  applying.fetchedTo = applying.at + needs.length
+  const rest = applying.batch.slice(applying.at, applying.fetchedTo)
   const { need, share } = joinNeeds(needs)
   if (need.gets.length === 0 && need.scans.length === 0) {
     applyBatch(turn, group)
@@ -190,6 +186,7 @@ function fetchBatch(turn: Turn, group: Group): void {
     applyingWork(group, {
       step: fetchOnce(need, answer => keepRows(overlay, turn.state.options.checksum, need, answer)),
       done: (later, answer) => {
+        windowFetched(later.state, group, needs, answer)
         for (const [at, own] of share(answer).entries())
           rest[at]!.prefetched = { need: needs[at]!, answer: own, overlay: snapshot }
         applying.waiting = false
@@ -198,8 +195,6 @@ function fetchBatch(turn: Turn, group: Group): void {
     }),
   )
 }
-
-const NOTHING: StoreNeed = { gets: [], scans: [] }
 
 /** `look` sees the answer before anybody else, and may find it damaged. */
 function* fetchOnce(
@@ -232,7 +227,8 @@ function applyBatch(turn: Turn, group: Group): void {
   const { applying, machine } = group
   const before = machine.applied
   while (applying.at < applying.batch.length) {
-    if (turn.applyBytesLeft <= 0) {
+    if (isOverlayFull(turn.state)) break
+    if (turn.applyBytesLeft <= 0 || applying.at >= applying.fetchedTo) {
       turn.out.again = true
       turn.state.unsettled.add(group)
       break
@@ -332,6 +328,7 @@ function entryWorked(turn: Turn, group: Group, pending: Pending, outcome: ShardO
   const { applying, machine } = group
   applying.waiting = false
   applying.at++
+  pending.prefetched = null
   const meta = machine.meta === null ? null : applyToMeta(turn, group, pending.entry)
   const applied = shownOf(outcome) ?? meta
   if (applied !== null) turn.applyBytesLeft -= replyChargeOf(applied)

@@ -12,6 +12,7 @@ import {
 import { finishCall, type Call } from '../calls/calls.js'
 import { takeId, type Turn } from '../state/state.js'
 import type { FetchOrder } from '../state/types.js'
+import { bytesOf } from '../store/answerBytes.js'
 import { dropTask, runTask, type Work } from '../store/tasks.js'
 import type { SharedWalk } from './sharedWalks.js'
 
@@ -182,11 +183,4 @@ function hasRoom({ state: { storeReads, options } }: Turn): boolean {
 
 function forgetEnded(calls: Set<Call>): void {
   for (const call of calls) if (call.done) calls.delete(call)
-}
-
-function bytesOf({ values, pages }: StoreAnswer): number {
-  let bytes = 0
-  for (const value of values) bytes += value?.length ?? 0
-  for (const { rows } of pages) for (const { key, value } of rows) bytes += key.length + value.length
-  return bytes
 }

@@ -28,8 +28,10 @@ export interface Applying {
   /** Entries handed out by raft and not applied yet, with what was fetched for each. */
   batch: readonly Pending[]
   at: number
-  /** The rows that the rest of the batch looks at have been fetched. */
-  fetched: boolean
+  /** The rows of the entries before this one have been fetched; see fetchWindow.ts. */
+  fetchedTo: number
+  /** How many that fetch asked for, if they were small; otherwise 0. */
+  smallRows: number
   /** The id of that fetch, where it has scans; Infinity: there is none. Its pages are good only with the layers since then. */
   scannedAt: number
   /** The batch's rows, or the rows of a long command, are on their way, or its publication is. */
@@ -143,7 +145,8 @@ export interface Hidden {
 export const createApplying = (): Applying => ({
   batch: [],
   at: 0,
-  fetched: false,
+  fetchedTo: 0,
+  smallRows: 0,
   scannedAt: Infinity,
   waiting: false,
   hidden: null,
