@@ -40,8 +40,9 @@ void t.test('a leader that was elected again does not renew a lease that it has 
   cluster.run(3_500)
   const group = node.state.groups.get(groupId(1))!
   const { ledTerm } = group
-  node.request({ kind: 'moveLeader', group: group.id, to: cluster.nodes.find(other => other !== node)!.id })
-  // The only shard goes back to the leader of the meta group.
+  node.request({ kind: 'moveLeader', to: cluster.nodes.find(other => other !== node)!.id })
+  cluster.until(() => group.ledTerm === 0, 500)
+  cluster.leaderOf(0)!.request({ kind: 'moveLeader', to: node.id })
   cluster.until(() => group.ledTerm > ledTerm, 1_000)
   t.match(reply(node.resultOf(renewal)), { ttl: 0 })
 })

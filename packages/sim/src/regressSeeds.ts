@@ -530,6 +530,12 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found: 'a member that did not know of the oracle yet refused a transaction across shards',
   },
   {
+    seed: 5700,
+    profile: 'members',
+    draw: 13,
+    found: 'a removed member was expected to stop, although the only member that it could reach was wiped',
+  },
+  {
     seed: 52100,
     profile: 'cachedScans',
     draw: 13,

@@ -28,14 +28,15 @@ export const hasWipedMember = ({ nodes, observer }: Cluster): boolean =>
   nodes.some(node => node.wiped && isMember(observer.members.latest, node))
 
 /**
- * Whoever could tell it has moved away from where it would look, and nobody looks for who was removed. Others that were
+ * Whoever could tell it has stopped for good or moved away from where it would look, and nobody looks for who was removed. Others that were
  * removed know no better.
  */
-export const isLost = ({ world: { addresses }, observer }: Cluster, { state }: SimNode): boolean =>
+export const isLost = ({ world: { addresses }, observer, nodes }: Cluster, { state }: SimNode): boolean =>
   state !== null &&
   [...state.peers.values()].every(
     ({ node, urls, said }) =>
       observer.members.latest.removed.includes(node) ||
+      nodes[stationOf(node)]?.status === 'failed' ||
       [...urls, ...said].every(url => addresses.at(url) !== stationOf(node)),
   )
 
