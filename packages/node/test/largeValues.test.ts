@@ -4,7 +4,7 @@ import { leaseId, pointRange, utf8, type Compare } from '@kvorum/model'
 import { bytesOf } from '#src/store/answerBytes.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { leader, put, reply } from './requests.js'
-import { write } from './threeShards.js'
+import { threeShards, write } from './threeShards.js'
 import { told, watch } from './watching.js'
 
 /** Small requests about large stored values take memory and work in proportion to what they return. */
@@ -74,4 +74,20 @@ void t.test('compares hold a few values at a time', async t => {
     op: { succeeded: true },
   })
   t.equal(Math.max(...fetches), 8)
+})
+
+void t.test('shards that fill the overlay take turns with the others', async t => {
+  const cluster = threeShards({ nodes: 1, limits: { overlayBytesMax: 2_000_000, flushBytes: 500_000 } })
+  const node = cluster.nodes[0]!
+  const keys = KEYS.flatMap(key => [key, `a${key}`])
+  for (const key of keys) reply(cluster.ask(node, put(key, VALUE)))
+  cluster.run(1_000)
+  node.batchDelay = 20
+  const ids = keys.map(key =>
+    node.request(write({ kind: 'delete', range: pointRange(utf8(key)), prevKv: false })),
+  )
+  cluster.run(30)
+  reply(cluster.ask(node, put('x', 'small')))
+  const done = ids.filter(each => node.results.has(each)).length
+  t.ok(done < 50, `it waited for ${done} deletes`)
 })

@@ -249,7 +249,7 @@ void t.test('the keys of a lease are no longer read once the request has timed o
   const cluster = new MiniCluster({ nodes: 1 })
   const node = leader(cluster)
   cluster.ask(node, grant(7n))
-  for (let batch = 0; batch < 10; batch++) {
+  for (let batch = 0; batch < 120; batch++) {
     const success = Array.from({ length: 100 }, (_, at) => putOp(`${batch}/${at}`, 7n))
     cluster.ask(node, write({ kind: 'txn', compares: [], success, failure: [] }))
   }

@@ -85,10 +85,8 @@ export function* readHistory(
       }
       if (loaded.length === 0) {
         loaded.push(...(yield* loadEvents(reader, changes.slice(at, at + slice), options.prev === true)))
-        slice = nextSlice(
-          loaded.length,
-          loaded.reduce((sum, each) => sum + bytesOf(each), 0),
-        )
+        const average = loaded.reduce((sum, each) => sum + bytesOf(each), 0) / loaded.length
+        slice = nextSlice(slice, slice * average)
       }
       const event = loaded.shift()!
       if (open === null) before = bytes

@@ -127,6 +127,7 @@ export function driveApply(turn: Turn, group: Group): void {
   applying.batch = batch
   applying.at = 0
   applying.fetchedTo = 0
+  applying.smallRows = 0
   applying.scannedAt = Infinity
   applying.since = turn.now
   enterApply(turn, group, applying.batch)
@@ -404,6 +405,7 @@ function entryApplied(
   if (command !== null && (command.kind === 'leaseGrant' || command.kind === 'leaseRevoke')) {
     leaseApplied(turn, group, command.id)
   }
+  if (command?.kind === 'leaseRevoke') group.leases?.ending.delete(command.id)
   if (pending.endsLease !== null) leaseApplied(turn, group, pending.endsLease)
   if (command?.kind === 'endDense') driveSwitch(turn, group)
   // This may be what an answer about users and roles waits for.

@@ -68,7 +68,6 @@ export function armLeases(turn: Turn, group: Group): void {
 export function leaseApplied(turn: Turn, group: Group, id: LeaseId): void {
   const { leases } = group
   const shard = shardOfGroup(group)
-  leases?.ending.delete(id)
   if (leases === null || shard === null || !leases.armed) return
   const lease = shard.leases.get(id)
   if (lease !== undefined) {

@@ -167,12 +167,16 @@ function dropStored(turn: Turn): void {
   const held = flushing.stored.findIndex(({ fence }) => fence > oldest)
   const free = flushing.stored.splice(0, held < 0 ? flushing.stored.length : held)
   if (free.length === 0) return
+  const wasFull = overlayBytes(overlay) > turn.state.options.limits.overlayBytesMax
   for (const { layer } of free) overlayDrop(overlay, layer)
   // Applying may have waited for room in the overlay, and there is some only now.
   const crowded = isCrowded(turn.state)
-  for (const group of turn.state.groups.values()) {
-    if (group.raft !== null && !(crowded && isIdle(group))) turn.touched.add(group)
-  }
+  const woken = [...turn.state.groups.values()].filter(
+    group => group.raft !== null && !(crowded && isIdle(group)),
+  )
+  // The first may take all of that room, so the one that has waited longest goes first.
+  if (wasFull) woken.sort((a, b) => a.applying.since - b.applying.since)
+  for (const group of woken) turn.touched.add(group)
 }
 
 /**
