@@ -5,7 +5,8 @@ import { LevelEngine, MemoryEngine } from '@kvorum/storage'
 import t from 'tap'
 import { BufferedKeys } from '#src/level/bufferedKeys.js'
 import { hashOfKey } from '#src/level/keyFilter.js'
-import { Unpacker } from '#src/level/unpacker.js'
+import { SortedKeys } from '#src/level/sortedKeys.js'
+import { beginBlock, UNPACKED, unpackTo } from '#src/level/unpacker.js'
 import { churn, noise, rowKey, textOf } from './churn.js'
 import { chance, pick } from './rig.js'
 
@@ -71,17 +72,47 @@ t.test('LevelDB is asked only for keys that were just written, and for large val
 
 t.test('a block is unpacked rightly in steps of any size', async t => {
   const random = chance(3)
-  const unpacker = new Unpacker()
   const wrong: number[] = []
   for (let round = 0; round < 200; round++) {
     const values = churn(random, 1, 8).map(({ value }) => value ?? noise(`${random()}`, 700))
     const block = Buffer.concat(Array.from({ length: pick(random, 80) }, () => values[pick(random, 8)]!))
-    unpacker.begin(Buffer.concat([compress(block), Buffer.of(1)]))
+    beginBlock(Buffer.concat([compress(block), Buffer.of(1)]))
     for (let end = 0; end < block.length;) {
       end = Math.min(block.length, end + 1 + pick(random, 900))
-      unpacker.reach(end)
-      if (!block.subarray(0, end).equals(unpacker.bytes.subarray(0, end))) wrong.push(round)
+      unpackTo(end)
+      if (!block.subarray(0, end).equals(UNPACKED.subarray(0, end))) wrong.push(round)
     }
+  }
+  t.same(wrong, [])
+})
+
+t.test('repeats of every short distance, and literals of every length, are unpacked', async t => {
+  const repeats = Array.from({ length: 40 }, (_, at) => Buffer.alloc(300, noise('period', at + 1)))
+  const literals = [1, 15, 16, 17, 60, 61, 256, 257, 511, 512, 513, 60_000].map(bytes => noise('text', bytes))
+  const wrong = [...repeats, ...literals].filter(block => {
+    beginBlock(Buffer.concat([compress(block), Buffer.of(1)]))
+    unpackTo(block.length)
+    return !block.equals(UNPACKED.subarray(0, block.length))
+  })
+  t.same(wrong, [])
+})
+
+t.test('sorted keys are found as a plain search finds them', async t => {
+  const random = chance(11)
+  const PIECES = ['\0', '\xff', 'a', 'b', 'shared/by/many/']
+  const someKey = (): string =>
+    Array.from({ length: pick(random, 9) }, () => PIECES[pick(random, 5)]).join('')
+  const wrong: string[] = []
+  for (let round = 0; round < 300; round++) {
+    const prefix = someKey()
+    const keys = Array.from({ length: pick(random, 40) }, () => prefix + someKey()).sort()
+    const sorted = new SortedKeys(keys)
+    const wanted = [
+      ...keys.flatMap(key => [key, `${key}\0`, key.slice(0, -1)]),
+      someKey(),
+      prefix + someKey(),
+    ]
+    wrong.push(...wanted.filter(key => sorted.firstFrom(key) !== keys.filter(other => other < key).length))
   }
   t.same(wrong, [])
 })

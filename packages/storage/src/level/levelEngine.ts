@@ -47,10 +47,10 @@ export const LEVEL_OPTIONS: LevelOptions = {
 const WRITE_BUFFER_SHARE_MIN = 0.75
 
 /**
- * Rows are written, checked and packed by blocks. Merging tables of blocks this size takes a fifth less than with LevelDB's own
- * 4 KiB, and a single row is still found quickly.
+ * Rows are written, checked and packed by blocks. Larger blocks pack better and make merges and scans cheaper, but a get reads a
+ * whole one and unpacks half of it.
  */
-const BLOCK_BYTES = 16 * 1024
+const BLOCK_BYTES = 8 * 1024
 
 /**
  * Tables, of 2 MB each, whose index and filter LevelDB keeps in memory. With its own limit of 1,000, reads of a store above 2 GB keep

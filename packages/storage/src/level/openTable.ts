@@ -1,7 +1,8 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Millis } from '@kvorum/model'
-import { BlockSearch, type Found } from './blockSearch.js'
+import { BlockIndex } from './blockIndex.js'
+import { findInBlock, type Found } from './blockSearch.js'
 import { KeyFilter } from './keyFilter.js'
 import type { ListedTable } from './manifest.js'
 import {
@@ -9,12 +10,11 @@ import {
   partsOf,
   verifyBlock,
   verifyIndexes,
-  type DataBlock,
   type KeyString,
   type TableBytes,
 } from './tableFormat.js'
 import { damageTo } from './tables.js'
-import { UNPACKED_BYTES_MAX } from './unpacker.js'
+import { beginBlock, UNPACKED_BYTES_MAX } from './unpacker.js'
 
 /**
  * What was written or verified this recently is not verified again. It is still in the memory of the operating system, where
@@ -37,9 +37,9 @@ export interface Due {
 }
 
 const scratch = Buffer.allocUnsafeSlow(256 * 1024)
-const search = new BlockSearch()
-/** The block in `search`. Keys that are asked for together often lie together. */
-let loaded: DataBlock | null = null
+const NO_BLOCKS = new BlockIndex([])
+/** The block that is being unpacked. Keys that are asked for together often lie together. */
+const loaded = { index: NO_BLOCKS, number: 0 }
 
 /** One table, and when its parts were verified. It can still be read after LevelDB has removed it. */
 export class OpenTable implements TableBytes {
@@ -52,7 +52,7 @@ export class OpenTable implements TableBytes {
   #holders = 1
   #indexesVerifiedAt: Millis = -Infinity
   /** Both are empty until the index is first needed. */
-  #blocks: readonly DataBlock[] = []
+  #index = NO_BLOCKS
   #verifiedAt = new Float64Array(0)
   #filter: KeyFilter | 'unread' | 'none' = 'unread'
 
@@ -69,11 +69,9 @@ export class OpenTable implements TableBytes {
   findDue({ from, to, margin }: Span, now: Millis, due: Due[]): void {
     if (now - this.#writtenAt < TRUST_MS) return
     if (now - this.#indexesVerifiedAt >= TRUST_MS) this.#verifyIndexes(now)
-    const blocks = this.#blocks
-    const first = firstWhere(blocks, ({ bound }) => bound >= from)
-    let last = first
-    while (last < blocks.length && blocks[last]!.bound <= to) last++
-    last = Math.min(last + margin, blocks.length - 1)
+    const index = this.#index
+    const first = index.firstWith(from)
+    const last = Math.min(Math.max(first, index.lastWith(to)) + margin, index.count - 1)
     for (let block = Math.max(0, first - margin); block <= last; block++)
       if (now - this.#verifiedAt[block]! >= TRUST_MS) due.push({ table: this, block })
   }
@@ -82,7 +80,7 @@ export class OpenTable implements TableBytes {
   verify(block: number, now: Millis): void {
     if (this.#file === null || now - this.#verifiedAt[block]! < TRUST_MS) return
     try {
-      verifyBlock(this, this.#blocks[block]!)
+      verifyBlock(this, this.#index.block(block))
     } catch (error) {
       throw damageTo(this.#name, error)
     }
@@ -93,11 +91,16 @@ export class OpenTable implements TableBytes {
   find(key: Uint8Array, text: KeyString, hash: number): Found | undefined {
     try {
       if (this.#filter === 'unread') this.#filter = this.#readIndexes()
-      const block = this.#blocks[firstWhere(this.#blocks, ({ bound }) => bound >= text)]!
+      const index = this.#index
+      const number = index.firstWith(text)
+      const block = index.block(number)
       if (this.#filter !== 'none' && !this.#filter.mayHave(block.start, hash)) return 'absent'
       if (block.length > UNPACKED_BYTES_MAX) return undefined
-      if (loaded !== block) loaded = search.load(verifyBlock(this, block)) ? block : null
-      return loaded === null ? undefined : search.find(key)
+      if (loaded.index !== index || loaded.number !== number) {
+        loaded.index = beginBlock(verifyBlock(this, block)) ? index : NO_BLOCKS
+        loaded.number = number
+      }
+      return loaded.index === index ? findInBlock(key) : undefined
     } catch (error) {
       throw damageTo(this.#name, error)
     }
@@ -127,9 +130,9 @@ export class OpenTable implements TableBytes {
   }
 
   #keepIndex(index: Buffer): void {
-    if (this.#blocks.length > 0) return
-    this.#blocks = blocksIn(index)
-    this.#verifiedAt = new Float64Array(this.#blocks.length).fill(-Infinity)
+    if (this.#index !== NO_BLOCKS) return
+    this.#index = new BlockIndex(blocksIn(index))
+    this.#verifiedAt = new Float64Array(this.#index.count).fill(-Infinity)
   }
 
   #verifyIndexes(now: Millis): void {

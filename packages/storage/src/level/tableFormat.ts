@@ -77,14 +77,14 @@ export function blocksIn(stored: Buffer): DataBlock[] {
   const entries = index.subarray(0, -4 * (index.readUInt32LE(index.length - 4) + 1))
   const input = new ByteReader(entries)
   const blocks: DataBlock[] = []
-  let key: Buffer = Buffer.of()
+  const text = toKeyString(entries)
+  let key = ''
   while (input.remaining > 0) {
     const [shared, restBytes] = [input.varint(), input.varint(), input.varint()]
     const restAt = entries.length - input.remaining
-    const rest = entries.subarray(restAt, restAt + restBytes)
-    key = shared === 0 ? rest : Buffer.concat([key.subarray(0, shared), rest])
+    key = key.slice(0, shared) + text.slice(restAt, restAt + restBytes)
     for (let skipped = 0; skipped < restBytes; skipped++) input.u8()
-    blocks.push({ start: input.varint(), length: input.varint(), bound: untagged(key) })
+    blocks.push({ start: input.varint(), length: input.varint(), bound: key.slice(0, -KEY_TAG_BYTES) })
   }
   return blocks
 }

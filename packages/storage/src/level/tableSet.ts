@@ -1,6 +1,7 @@
 import { fromKeyString, toKeyString } from '@kvorum/model'
 import type { ManifestTail } from './manifestTail.js'
-import { firstWhere, type OpenTable } from './openTable.js'
+import type { OpenTable } from './openTable.js'
+import { SortedKeys } from './sortedKeys.js'
 
 /** All tables of the store after one change of its manifest. They stay open while it is held. */
 export class TableSet {
@@ -8,6 +9,8 @@ export class TableSet {
   readonly oldestLog: number
   /** Newer versions come first: each table of level 0 by itself, then level after level. */
   readonly #runs: readonly (readonly OpenTable[])[]
+  /** For each run, the last keys of its tables. */
+  readonly #ends: readonly SortedKeys[]
   #holders = 1
 
   constructor({ tables, oldestLog }: ManifestTail, open: ReadonlyMap<number, OpenTable>) {
@@ -16,6 +19,7 @@ export class TableSet {
       (levels[level] ??= []).push(open.get(number)!)
     const newest = levels[0]!.toReversed().map(table => [table])
     this.#runs = [...newest, ...levels.slice(1).flatMap(level => [level.sort(byKeys)])]
+    this.#ends = this.#runs.map(run => new SortedKeys(run.map(({ last }) => last)))
     this.oldestLog = oldestLog
     for (const table of this.#runs.flat()) table.hold()
   }
@@ -23,9 +27,9 @@ export class TableSet {
   /** Null: there is no such row. Undefined: LevelDB has to be asked. Throws EngineError if a table is damaged. */
   get(key: Uint8Array, hash: number): Uint8Array | null | undefined {
     const text = toKeyString(key)
-    const reaches = ({ last }: OpenTable): boolean => last >= text
-    for (const run of this.#runs) {
-      const at = firstWhere(run, reaches)
+    for (let number = 0; number < this.#runs.length; number++) {
+      const run = this.#runs[number]!
+      const at = this.#ends[number]!.firstFrom(text)
       if (at === run.length || run[at]!.first > text) continue
       // Its versions are divided between two tables (splitKeys.ts), and their order is not known here.
       if (at + 1 < run.length && run[at + 1]!.first === text) return undefined

@@ -1,95 +1,97 @@
 import { SNAPPY } from './tableFormat.js'
 
-/** Larger blocks hold a large value, and are left to LevelDB's threads. */
-export const UNPACKED_BYTES_MAX = 64 * 1024
-
-/** Short runs are copied four bytes at a time, which goes past their end. */
-const SLACK_BYTES = 8
-const PACKED_AT = UNPACKED_BYTES_MAX + SLACK_BYTES
-/** From this length on, a call into native code is quicker than a loop. */
-const NATIVE_BYTES_MIN = 48
-
 /**
- * Unpacks a block only as far as it is read, into memory that is used again. Libraries unpack all of it into a new buffer, which
- * takes longer than the rest of a get. The block's checksum must have been verified.
+ * Unpacks one block at a time, only as far as it is read, into memory that is used again. Libraries unpack all of it into a new
+ * buffer, which takes longer than the rest of a get. The block's checksum must have been verified.
  *
  *     Snappy: varint length, then runs. The low two bits of a run's first byte:
  *     0: the bytes follow   1, 2, 3: they repeat earlier ones, and 1, 2 or 4 more bytes say how far back
  */
-export class Unpacker {
-  /** The unpacked block from 0 on. The packed one lies behind it. */
-  readonly bytes: Buffer = Buffer.alloc(2 * PACKED_AT)
-  readonly #words = new DataView(this.bytes.buffer, this.bytes.byteOffset)
-  /** Of the whole block. */
-  length = 0
-  #unpacked = 0
-  #readAt = 0
 
-  /** `stored` ends with the byte that says how it is packed. False: it is too large. */
-  begin(stored: Uint8Array): boolean {
-    if (stored.length > UNPACKED_BYTES_MAX) return false
-    const isPacked = stored[stored.length - 1] === SNAPPY
-    this.bytes.set(stored, isPacked ? PACKED_AT : 0)
-    this.#readAt = PACKED_AT
-    this.length = isPacked ? this.#readLength() : stored.length - 1
-    this.#unpacked = isPacked ? 0 : this.length
-    return this.length <= UNPACKED_BYTES_MAX
-  }
+/** Larger blocks hold a large value, and are left to LevelDB's threads. */
+export const UNPACKED_BYTES_MAX = 64 * 1024
 
-  /** Makes `bytes` valid up to `end`, or to the end of the block. */
-  reach(end: number): void {
-    const { bytes } = this
-    const words = this.#words
-    const wanted = Math.min(end, this.length)
-    let at = this.#readAt
-    let to = this.#unpacked
-    while (to < wanted) {
-      const tag = bytes[at++]!
-      const next = words.getInt32(at, true)
-      let length = (tag >>> 2) + 1
-      let from: number
-      if ((tag & 3) === 0) {
-        if (length > 60) {
-          at += length - 60
-          length = (next & (-1 >>> (8 * (64 - length)))) + 1
-        }
-        from = at
-        at += length
-      } else if ((tag & 3) === 1) {
-        length = ((tag >>> 2) & 7) + 4
-        from = to - (((tag >>> 5) << 8) | (next & 0xff))
-        at++
-      } else {
-        // No distance in a block of this size has more than two bytes.
-        from = to - (next & 0xffff)
-        at += (tag & 3) === 2 ? 2 : 4
-        // A long repeat comes as several runs with the same distance.
-        const same = ((next & 0xffff) << 8) | 2
-        for (; to + length < this.length && (words.getInt32(at, true) & 0xff_ff03) === same; at += 3)
-          length += (bytes[at]! >>> 2) + 1
-      }
-      this.#copy(from, to, length)
-      to += length
-    }
-    this.#readAt = at
-    this.#unpacked = to
-  }
+/** Runs are copied in steps of this size, which go past their end. */
+const STEP_BYTES = 16
+const PACKED_AT = UNPACKED_BYTES_MAX + STEP_BYTES
+/** From this length on, a call into native code is quicker than a loop. Repeats, which may overlap, have at most 64 bytes. */
+const NATIVE_BYTES_MIN = 512
 
-  /** A repeat may overlap with what it makes. */
-  #copy(from: number, to: number, length: number): void {
-    const { bytes } = this
-    const words = this.#words
-    const distance = Math.abs(to - from)
-    if (length >= NATIVE_BYTES_MIN && distance >= length) bytes.copyWithin(to, from, from + length)
-    else if (distance < 4) for (let i = 0; i < length; i++) bytes[to + i] = bytes[from + i]!
-    else for (let i = 0; i < length; i += 4) words.setInt32(to + i, words.getInt32(from + i, true), true)
-  }
+/** The unpacked block from 0 on; the packed one lies behind it. V8 compiles access to a constant array without most checks. */
+export const UNPACKED: Buffer = Buffer.alloc(2 * PACKED_AT)
+const BYTES = UNPACKED
+const WORDS = new DataView(BYTES.buffer, BYTES.byteOffset)
 
-  #readLength(): number {
-    for (let length = 0, scale = 1; ; scale *= 128) {
-      const byte = this.bytes[this.#readAt++]!
-      length += (byte & 0x7f) * scale
-      if (byte < 0x80) return length
-    }
+const block = { length: 0, unpacked: 0, readAt: 0 }
+
+/** `stored` ends with the byte that says how it is packed. False: it is too large. */
+export function beginBlock(stored: Uint8Array): boolean {
+  if (stored.length > UNPACKED_BYTES_MAX) return false
+  const isPacked = stored[stored.length - 1] === SNAPPY
+  BYTES.set(stored, isPacked ? PACKED_AT : 0)
+  block.readAt = PACKED_AT
+  block.length = isPacked ? readLength() : stored.length - 1
+  block.unpacked = isPacked ? 0 : block.length
+  return block.length <= UNPACKED_BYTES_MAX
+}
+
+function readLength(): number {
+  for (let length = 0, scale = 1; ; scale *= 128) {
+    const byte = BYTES[block.readAt++]!
+    length += (byte & 0x7f) * scale
+    if (byte < 0x80) return Math.min(length, UNPACKED_BYTES_MAX + 1) | 0
   }
 }
+
+/** Makes `UNPACKED` valid up to `end`, or to the end of the block. */
+export function unpackTo(end: number): void {
+  const wanted = Math.min(end, block.length)
+  let at = block.readAt
+  let to = block.unpacked
+  while (to < wanted) {
+    const tag = BYTES[at]!
+    const next = WORDS.getInt32(at + 1, true)
+    const run = RUNS[tag]!
+    // All ones or all zeros. The kinds of runs alternate at random, so a branch would often be guessed wrongly.
+    const isLiteral = run >> 31
+    const distance = (next & DISTANCE_MASKS[tag & 3]!) | (run & 0x700)
+    let length = run & 0xff
+    at = (at + ((run >> 16) & 7)) | 0
+    if (length === 0) length = ((next & (-1 >>> (8 * (63 - (tag >> 2))))) + 1) | 0
+    const from = (at & isLiteral) | ((to - distance) & ~isLiteral)
+    at = (at + (length & isLiteral)) | 0
+    copy(from, to, length)
+    to = (to + length) | 0
+  }
+  block.readAt = at
+  block.unpacked = to
+}
+
+/** A repeat may overlap with what it makes. */
+function copy(from: number, to: number, length: number): void {
+  const distance = (to - from) >>> 0
+  if (distance < 4) for (let i = 0; i < length; i++) BYTES[to + i] = BYTES[from + i]!
+  else if (length >= NATIVE_BYTES_MIN) BYTES.copyWithin(to, from, from + length)
+  else {
+    let i = 0
+    do {
+      const source = (from + i) | 0
+      const target = (to + i) | 0
+      WORDS.setInt32(target, WORDS.getInt32(source, true), true)
+      WORDS.setInt32((target + 4) | 0, WORDS.getInt32((source + 4) | 0, true), true)
+      WORDS.setInt32((target + 8) | 0, WORDS.getInt32((source + 8) | 0, true), true)
+      WORDS.setInt32((target + 12) | 0, WORDS.getInt32((source + 12) | 0, true), true)
+    } while ((i += STEP_BYTES) < length)
+  }
+}
+
+/** No distance in a block of this size has more than two bytes. */
+const DISTANCE_MASKS = Int32Array.of(0, 0xff, 0xffff, 0xffff)
+
+/** By a run's first byte. Bits 0 to 7: its length, or 0 if that follows. 8 to 10: of its distance. 16 to 18: bytes of its head. 31: a literal. */
+const RUNS = Int32Array.from({ length: 256 }, (_, tag) => {
+  const [kind, length] = [tag & 3, (tag >> 2) + 1]
+  if (kind === 0) return (1 << 31) | (length > 60 ? (length - 59) << 16 : (1 << 16) | length)
+  if (kind === 1) return (2 << 16) | ((tag >> 5) << 8) | (((tag >> 2) & 7) + 4)
+  return ((kind === 2 ? 3 : 5) << 16) | length
+})
