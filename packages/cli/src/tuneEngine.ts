@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os'
 import { setFlagsFromString } from 'node:v8'
 
 /** Sets V8 up for a process that only serves. Call it when the server has started: loading is better off without. */
@@ -9,6 +10,8 @@ export function tuneEngine(): void {
   setFlagsFromString('--no-flush-bytecode')
   // Requests wait long enough for V8 to start making them in the old generation, where dead ones keep young objects alive.
   setFlagsFromString('--no-allocation-site-pretenuring')
+  // With so few cores, the threads that would help to collect young objects have none, and the collection waits for them.
+  if (availableParallelism() <= 2) setFlagsFromString('--no-parallel-scavenge')
   // Only the V8 of Node.js 20 has the flag for this.
   if (process.versions.node.startsWith('20.')) optimiseEverSooner(FIRST_BUDGET)
 }
