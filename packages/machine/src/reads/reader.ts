@@ -5,6 +5,7 @@ import {
   layersGet,
   type Overlay,
   overlayGet,
+  overlayKnows,
   type OverlaySnapshot,
   snapshotIsStale,
 } from '../rows/overlay.js'
@@ -42,6 +43,7 @@ export function createReader(
     compactRevision,
     past: () => applying !== 0,
     lookup: key => layersGet(layers, key),
+    knows: key => layersGet(layers, key) !== undefined,
     layers: () => layers,
     ahead: null,
     lineAccess: { lines, machine, applied: machine.applied },
@@ -59,7 +61,9 @@ class CommandView implements View {
   readonly compactRevision: Revision
   readonly #machine: Machine
   readonly #overlay: Overlay
-  #ahead: Ahead
+  readonly #prefetched: Prefetched | null
+  /** Null until it is needed: what was fetched is usually in the row cache too. */
+  #ahead: Ahead | null = null
 
   constructor(machine: Machine, overlay: Overlay, prefetched: Prefetched | null) {
     this.checksum = machine.checksum
@@ -67,7 +71,7 @@ class CommandView implements View {
     this.compactRevision = machine.compactRevision
     this.#machine = machine
     this.#overlay = overlay
-    this.#ahead = createAhead(prefetched)
+    this.#prefetched = prefetched
   }
 
   past(): boolean {
@@ -76,6 +80,10 @@ class CommandView implements View {
 
   lookup(key: Uint8Array): Uint8Array | null | undefined {
     return overlayGet(this.#overlay, key)
+  }
+
+  knows(key: Uint8Array): boolean {
+    return overlayKnows(this.#overlay, key)
   }
 
   layers(): OverlaySnapshot['layers'] {
@@ -87,6 +95,7 @@ class CommandView implements View {
   }
 
   get ahead(): Ahead {
+    this.#ahead ??= createAhead(this.#prefetched)
     const fetched = this.#ahead.prefetched
     // While the command waited, or entries before it, layers that came after the fetch may have gone into the store.
     if (fetched !== null && snapshotIsStale(this.#overlay, fetched.overlay)) this.#ahead = createAhead(null)

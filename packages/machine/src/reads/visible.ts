@@ -14,10 +14,10 @@ import {
 } from '@kvorum/model'
 import { CorruptRecordError } from '../rows/corrupt.js'
 import type { MergedPage } from '../rows/mergePage.js'
-import { decodeCurrent, decodePast, type PastRecord } from '../rows/record.js'
+import { decodeCurrent, decodePast, type PastRecord, versionIn } from '../rows/record.js'
 import { currentKey, pastKey, rowsOfKeys, TABLES, unescapeKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
-import { getRows, knownRow, scanRows, type View } from '../rows/view.js'
+import { aheadGet, getRows, scanRows, type View } from '../rows/view.js'
 import { laterChanges, type LaterChanges, pageEndFor, takeReplaced } from './laterChanges.js'
 
 /** Keys without values are small: counting takes larger pages. */
@@ -35,7 +35,10 @@ export function* lookup(view: View, key: Uint8Array, revision: Revision): Step<K
 export function lookupNow(view: View, key: Uint8Array, revision: Revision): KeyValue | null | undefined {
   if (mustAskPast(view, revision)) return undefined
   const rowKey = currentKey(key)
-  const row = knownRow(view, rowKey)
+  const inMemory = view.lookup(rowKey)
+  if (inMemory !== undefined)
+    return inMemory === null ? null : unlessLater(versionIn(inMemory, key), revision)
+  const row = aheadGet(view.ahead, rowKey)
   return row === undefined ? undefined : decodeCurrentAt(view, rowKey, key, row, revision)
 }
 
@@ -62,10 +65,10 @@ function decodeCurrentAt(
   row: Uint8Array | null,
   revision: Revision,
 ): KeyValue | null {
-  if (row === null) return null
-  const kv = decodeCurrent(view.checksum, rowKey, key, row)
-  return kv.mod <= revision ? kv : null
+  return row === null ? null : unlessLater(decodeCurrent(view.checksum, rowKey, key, row), revision)
 }
+
+const unlessLater = (kv: KeyValue, revision: Revision): KeyValue | null => (kv.mod <= revision ? kv : null)
 
 /** Versions of a key are stored newest first, so the first at or below `revision` is the only candidate. */
 function* lookupPast(view: View, key: Uint8Array, revision: Revision): Step<KeyValue | null> {

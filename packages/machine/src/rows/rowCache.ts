@@ -66,12 +66,11 @@ export class RowCache {
 
   /** `value` null: there is no such row. */
   put(key: Uint8Array, value: Uint8Array | null, hash: number): void {
-    // A value that is too large to keep need not be copied.
-    const row =
-      value === null || sizeFor(key.length + value.length) < 0
-        ? Buffer.from(key)
-        : Buffer.concat([key, value])
-    this.keep(row, 0, key.length, value?.length ?? DELETED, hash)
+    const row = this.#placeFor(key, 0, key.length, value?.length ?? DELETED, hash)
+    if (row < 0) return
+    const { bytes, placeBytes } = this.#pageOf(row)
+    const valueAt = copyInto(bytes, (row % PLACES_MAX) * placeBytes, key, 0, key.length)
+    if (value !== null) bytes.set(value, valueAt)
   }
 
   /** A row that was written: a key in `bytes`, and its value behind it. A deleted one needs no place if nobody knew it. */
@@ -83,23 +82,29 @@ export class RowCache {
 
   /** The same for any row, also for one that is not there. */
   keep(bytes: Buffer, start: number, keyBytes: number, valueBytes: number, hash: number): void {
-    const rowBytes = keyBytes + (valueBytes === DELETED ? 0 : valueBytes)
-    const size = sizeFor(rowBytes)
+    const row = this.#placeFor(bytes, start, keyBytes, valueBytes, hash)
+    if (row < 0) return
+    const { bytes: into, placeBytes } = this.#pageOf(row)
+    copyInto(into, (row % PLACES_MAX) * placeBytes, bytes, start, start + bytesOf(keyBytes, valueBytes))
+  }
+
+  /** Takes a place for the key's new row, which the caller then copies there. -1: it is not kept, and the old one is gone. */
+  #placeFor(bytes: Uint8Array, start: number, keyBytes: number, valueBytes: number, hash: number): number {
+    const size = sizeFor(bytesOf(keyBytes, valueBytes))
     const known = this.#find(bytes, start, start + keyBytes, hash)
     const fits = known >= 0 && this.#pageOf(known).placeBytes === SIZES[size]
     if (known >= 0 && !fits) this.#giveUp(known)
     const row = fits ? known : size < 0 ? -1 : this.#placeOf(size)
-    if (row < 0) return
-    const { fields, placeBytes, bytes: into } = this.#pageOf(row)
-    const place = row % PLACES_MAX
-    const at = place * FIELDS
-    copyInto(into, place * placeBytes, bytes, start, start + rowBytes)
+    if (row < 0) return row
+    const { fields } = this.#pageOf(row)
+    const at = (row % PLACES_MAX) * FIELDS
     fields[at + VALUE_BYTES] = valueBytes
     fields[at + TOUCHED] = fits ? 1 : 0
-    if (fits) return
+    if (fits) return row
     fields[at + HASH] = hash
     fields[at + KEY_BYTES] = keyBytes
     this.#link(row, fields, at)
+    return row
   }
 
   #pageOf(row: number): RowPage {
@@ -219,6 +224,9 @@ export class RowCache {
     return this.#take(number, page)
   }
 }
+
+const bytesOf = (keyBytes: number, valueBytes: number): number =>
+  keyBytes + (valueBytes === DELETED ? 0 : valueBytes)
 
 /** Where all rows are in use, one of them leaves after so many looks. */
 const PASSED_MAX = 32

@@ -34,6 +34,8 @@ export interface View {
   past(): boolean
   /** A row in the layers of now; undefined where they do not know it. */
   lookup(key: Uint8Array): Uint8Array | null | undefined
+  /** Whether `lookup` has an answer. */
+  knows(key: Uint8Array): boolean
   layers(): readonly LayerView[]
   readonly ahead: Ahead | null
   readonly lineAccess: LineAccess
@@ -60,7 +62,7 @@ export function createAhead(prefetched: Prefetched | null): Ahead {
   return { prefetched: { ...prefetched, need: { gets: [], scans: need.scans } }, rows }
 }
 
-function aheadGet(ahead: Ahead | null, key: Uint8Array): Uint8Array | null | undefined {
+export function aheadGet(ahead: Ahead | null, key: Uint8Array): Uint8Array | null | undefined {
   if (ahead === null) return undefined
   if (ahead.rows.size > 0) {
     const row = ahead.rows.get(toKeyString(key))
@@ -95,9 +97,8 @@ export function* getRows(view: View, keys: readonly Uint8Array[]): Step<(Uint8Ar
 
 /** Fetches rows that several operations will ask for, so that they need no fetch each. */
 export function* warmRows(view: View, keys: readonly Uint8Array[]): Step<void> {
-  if (view.ahead === null) return
-  const missing = keys.filter(key => knownRow(view, key) === undefined)
-  if (missing.length < 2) return
+  const missing = keys.filter(key => !view.knows(key) && aheadGet(view.ahead, key) === undefined)
+  if (missing.length < 2 || view.ahead === null) return
   const answer = yield { gets: missing, scans: [] }
   missing.forEach((key, i) => view.ahead!.rows.set(toKeyString(key), answer.values[i] ?? null))
 }
