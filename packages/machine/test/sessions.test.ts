@@ -9,6 +9,7 @@ import {
   type ShardCommand,
 } from '@kvorum/model'
 import t from 'tap'
+import { createRandom } from './random.js'
 import {
   applyNext,
   catchUp,
@@ -103,6 +104,27 @@ t.test('a refusal is an answer like any other', async t => {
   restart(shard)
   t.match(send(shard, session, 1, missing), { error: { code: 'keyNotFound' }, changed: false })
   t.equal(versionOf(shard, 'k'), 1)
+})
+
+t.test('the store has exactly the answers that are kept, whenever they are flushed', async t => {
+  const random = createRandom(5)
+  const shard = createShard()
+  const session = open(shard)
+  const kept = (): unknown => new Map(shard.machine.sessions.byId.get(session)!.replies)
+  let acknowledgedBelow = 1
+  for (let last = 4; last <= 600; last += 4) {
+    // Writes that are under way together arrive in any order.
+    for (const sequence of [last - 1, last - 3, last, last - 2]) {
+      if (random.chance(0.3)) acknowledgedBelow += random.below(last - 2 - acknowledgedBelow)
+      send(shard, session, sequence, put(`k${sequence}`, 'v'), acknowledgedBelow)
+      if (random.chance(0.1)) flush(shard)
+    }
+    if (!random.chance(0.2)) continue
+    const before = kept()
+    flush(shard)
+    restart(shard)
+    t.same(kept(), before)
+  }
 })
 
 t.test('what is acknowledged is forgotten, and never carried out again', async t => {

@@ -102,7 +102,7 @@ export function putU32(bytes: Uint8Array, at: number, value: number): number {
 export const getU32 = (bytes: Uint8Array, at: number): number =>
   ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
 
-/** V8 compiles the 64-bit methods of a DataView to a few instructions. Those of Buffer make several bigints. */
+/** The 64-bit methods of Buffer make several bigints; those of a DataView at most one. */
 const WORD = new DataView(new ArrayBuffer(8))
 
 /** Big-endian, modulo 2^64. Returns where it ends. */
@@ -111,10 +111,17 @@ export function putU64(bytes: Uint8Array, at: number, value: bigint): number {
   return putU32(bytes, putU32(bytes, at, WORD.getUint32(0)), WORD.getUint32(4))
 }
 
+/** Most ids that are read are zero, or the same as the one before: a session's, a coordinator's. */
+const lastRead = { high: 0, low: 0, value: 0n }
+
 export function getU64(bytes: Uint8Array, at: number): bigint {
-  WORD.setUint32(0, getU32(bytes, at))
-  WORD.setUint32(4, getU32(bytes, at + 4))
-  return WORD.getBigUint64(0)
+  const high = getU32(bytes, at) | 0
+  const low = getU32(bytes, at + 4) | 0
+  if ((high | low) === 0) return 0n
+  if (high === lastRead.high && low === lastRead.low) return lastRead.value
+  WORD.setInt32(0, (lastRead.high = high))
+  WORD.setInt32(4, (lastRead.low = low))
+  return (lastRead.value = WORD.getBigUint64(0))
 }
 
 /** Padding is optional. Not one pattern with a repeated group, which overflows the stack on a few megabytes. */

@@ -122,9 +122,10 @@ export class MalformedError extends Error {
 /** Reads what ByteWriter wrote. Byte strings are views of the input. Every lie throws MalformedError. */
 export class ByteReader {
   readonly #buffer: Buffer
-  #offset = 0
+  #offset: number
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, from = 0) {
+    this.#offset = from
     this.#buffer = Buffer.isBuffer(bytes)
       ? bytes
       : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

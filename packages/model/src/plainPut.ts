@@ -48,7 +48,7 @@ export function plainPut(data: Uint8Array): PlainPut | null {
 
 /** Null: there is none, whatever the flags say. */
 function tagIn(data: Buffer, at: number): { readonly session: SessionTag; readonly end: number } | null {
-  const input = new ByteReader(data.subarray(at))
+  const input = new ByteReader(data, at)
   try {
     return { session: readSessionTag(input), end: data.length - input.remaining }
   } catch (error) {

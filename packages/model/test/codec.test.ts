@@ -247,3 +247,12 @@ t.test('64 bits are big-endian, and a negative number is its complement', async 
   t.equal(written(-2n), 'fffffffffffffffe')
   t.equal(new ByteReader(Buffer.from('8102030485060708', 'hex')).u64(), 0x8102030485060708n)
 })
+
+t.test('ids that follow each other are read as they are, also if they share a half', async t => {
+  const ids = [0n, 1n, 1n, 0n, 1n, 2n ** 32n + 1n, 2n ** 32n, 2n ** 64n - 1n, 2n ** 32n - 1n, 2n ** 63n]
+  const input = new ByteReader(ids.reduce((out, id) => out.u64(id), new ByteWriter()).finish())
+  t.strictSame(
+    ids.map(() => input.u64()),
+    ids,
+  )
+})

@@ -1,5 +1,5 @@
-import { encodeShardCommand, isWrite, leaseId, LIMITS, ok, rangesOf, refuse } from '@kvorum/model'
-import type { ClientRequest, Op, Result } from '@kvorum/model'
+import { encodeShardCommand, isWrite, leaseId, LIMITS, NO_HEADER, ok, rangesOf, refuse } from '@kvorum/model'
+import type { ClientRequest, CommandHeader, Op, Result } from '@kvorum/model'
 import type { Messages, Rpcs } from './messages.js'
 import type * as pb from './messages.js'
 import type { RpcName } from './rpcs.js'
@@ -11,7 +11,10 @@ export interface Prepared {
   readonly op: Op | null
 }
 
-type Prepare<Name extends RpcName> = (message: Messages[Rpcs[Name]['request']]) => Result<Prepared>
+type Prepare<Name extends RpcName> = (
+  message: Messages[Rpcs[Name]['request']],
+  header: CommandHeader,
+) => Result<Prepared>
 
 /** Every unary RPC (and keep-alive, message by message) that the node answers through its request door. */
 const PREPARE = {
@@ -41,11 +44,13 @@ export type RequestRpc = keyof typeof PREPARE
 
 export const REQUEST_RPCS = Object.keys(PREPARE) as readonly RequestRpc[]
 
+/** `header`: for the command, if the message is a write of keys. */
 export function toClientRequest<Name extends RequestRpc>(
   name: Name,
   message: Messages[Rpcs[Name]['request']],
+  header: CommandHeader = NO_HEADER,
 ): Result<Prepared> {
-  return (PREPARE[name] as Prepare<Name>)(message)
+  return (PREPARE[name] as Prepare<Name>)(message, header)
 }
 
 const plain = (request: ClientRequest): Result<Prepared> => ok({ request, op: null })
@@ -63,21 +68,21 @@ function range(message: pb.RangeRequest): Result<Prepared> {
   })
 }
 
-function put(message: pb.PutRequest): Result<Prepared> {
+function put(message: pb.PutRequest, header: CommandHeader): Result<Prepared> {
   const op = toPutOp(message)
-  return op.ok ? ok(write(op.value)) : op
+  return op.ok ? ok(write(op.value, header)) : op
 }
 
-function remove(message: pb.DeleteRangeRequest): Result<Prepared> {
+function remove(message: pb.DeleteRangeRequest, header: CommandHeader): Result<Prepared> {
   const op = toDeleteOp(message)
-  return op.ok ? ok(write(op.value)) : op
+  return op.ok ? ok(write(op.value, header)) : op
 }
 
-function txn(message: pb.TxnRequest): Result<Prepared> {
+function txn(message: pb.TxnRequest, header: CommandHeader): Result<Prepared> {
   const converted = toTxnOp(message)
   if (!converted.ok) return converted
   const op = converted.value
-  if (isWrite(op)) return ok(write(op))
+  if (isWrite(op)) return ok(write(op, header))
   return ok({ request: { kind: 'read', op, serializable: isSerializable(message) }, op })
 }
 
@@ -86,8 +91,12 @@ function leaseGrant(message: pb.LeaseGrantRequest): Result<Prepared> {
   return plain({ kind: 'leaseGrant', id: leaseId(message.ID), ttl: Math.max(message.TTL, 0) })
 }
 
-const write = (op: Op): Prepared => ({
-  request: { kind: 'write', ranges: rangesOf(op), command: encodeShardCommand({ kind: 'write', op }) },
+const write = (op: Op, header: CommandHeader): Prepared => ({
+  request: {
+    kind: 'write',
+    ranges: rangesOf(op),
+    command: encodeShardCommand({ kind: 'write', op }, header),
+  },
   op,
 })
 

@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { MalformedError } from '@kvorum/model'
 import { saturate } from './integer.js'
 import { DELIMITED, FIXED32, FIXED64, VARINT } from './schema.js'
+import { SHORT_TEXT_BYTES } from './wireWriter.js'
 
 /** Reads protobuf's wire format. Byte strings are views of the input; every lie throws MalformedError. */
 export class WireReader {
@@ -109,9 +110,13 @@ export class WireReader {
   }
 
   string(end: number): string {
-    const bytes = this.bytes(end)
-    if (!isUtf8(bytes)) throw new MalformedError(`text before byte ${this.at} is not UTF-8`)
-    return (bytes as Buffer).toString('utf8')
+    const stop = this.delimited(end)
+    const start = this.at
+    this.at = stop
+    if (isShortAscii(this.#buffer, start, stop)) return this.#buffer.toString('latin1', start, stop)
+    const bytes = this.#buffer.subarray(start, stop)
+    if (!isUtf8(bytes)) throw new MalformedError(`text before byte ${stop} is not UTF-8`)
+    return bytes.toString('utf8')
   }
 
   /** Passes over the value of an unknown field. Groups do not exist in proto3 and are refused. */
@@ -134,4 +139,10 @@ export class WireReader {
     }
     if (this.at > end) throw new MalformedError(`truncated at byte ${end}`)
   }
+}
+
+function isShortAscii(bytes: Buffer, start: number, end: number): boolean {
+  if (end - start > SHORT_TEXT_BYTES) return false
+  for (let at = start; at < end; at++) if (bytes[at]! >= 0x80) return false
+  return true
 }

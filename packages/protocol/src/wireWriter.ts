@@ -1,5 +1,8 @@
 import { assert } from '@kvorum/model'
 
+/** Up to this length, a loop over ASCII is quicker than calls into native code. */
+export const SHORT_TEXT_BYTES = 64
+
 /**
  * Writes protobuf's wire format from the last byte to the first. A nested message is then simply what has
  * been written since `length` was noted, so its size needs no first pass and no copy. Callers write fields in
@@ -94,10 +97,20 @@ export class WireWriter {
   }
 
   string(text: string): void {
+    if (text.length <= SHORT_TEXT_BYTES && this.#ascii(text)) return this.varint(text.length)
     const length = Buffer.byteLength(text, 'utf8')
     const at = this.#take(length)
     this.#buffer.write(text, at, length, 'utf8')
     this.varint(length)
+  }
+
+  /** False: it is not ASCII, and nothing has been written. */
+  #ascii(text: string): boolean {
+    const at = this.#take(text.length)
+    let bits = 0
+    for (let i = 0; i < text.length; i++) bits |= this.#buffer[at + i] = text.charCodeAt(i)
+    if (bits >= 0x80) this.#at += text.length
+    return bits < 0x80
   }
 
   /** The message, as a view of the buffer it was written to. The writer must not be used after. */

@@ -380,3 +380,16 @@ t.test('truncated, damaged and random input never does anything else', async t =
 t.test('a message that was never declared', async t => {
   t.throws(() => planFor('etcdserverpb.Nothing'), /no message/)
 })
+
+t.test(
+  'a text is UTF-8 on the wire, whatever its length and wherever its first other character is',
+  async t => {
+    const user = codec('etcdserverpb.AuthUserGetRequest')
+    for (const length of [1, 63, 64, 65, 300])
+      for (const last of ['z', '\x7f', '\x80', 'é', 'Ā', '😀']) {
+        const name = 'a'.repeat(length - 1) + last
+        t.equal(hex(user.encode({ name })), hex(blob(1, name)))
+        t.equal(user.decode(blob(1, name)).name, name)
+      }
+  },
+)

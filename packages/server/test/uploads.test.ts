@@ -86,7 +86,7 @@ t.test('a queued call is not pending, and is never carried out once it is cancel
     const call = {
       name: 'etcdserverpb.KV/Put',
       request,
-      fields: new Map(),
+      fields: [],
       recipient: recipientOf(gone.signal),
     } as const
     gone.signal.addEventListener(

@@ -37,7 +37,7 @@ export class SessionLease {
 
   /** Called with each sending of a write. */
   renewInTime(): void {
-    if (this.#isRenewed && !this.#isAsking && !this.isOver && this.#age >= this.#ttlMs / 3) void this.#renew()
+    if (this.#isRenewed && !this.#isAsking && this.#age >= this.#ttlMs / 3 && !this.isOver) void this.#renew()
   }
 
   /** It serves new writes for as long as it is fresh. */

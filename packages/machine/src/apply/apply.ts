@@ -225,7 +225,7 @@ export function writeRevisions(entry: EntryWrites, revisions: SummedBytes): void
   const { machine, overlay } = entry
   overlayDropLate(overlay, machine.revisions)
   machine.revisions = revisions
-  overlayPutLate(overlay, revisions, () => revisionsRow(machine, revisions))
+  overlayPutLate(overlay, revisions, { rows: () => [revisionsRow(machine, revisions)] })
   addToSum(entry, revisionsCrc(machine, revisions))
 }
 

@@ -75,7 +75,7 @@ function takeSession(entry: EntryWrites, { id, lease, acknowledgedBelow, replies
   const rows = [sessionRow(machine, session)]
   for (const [sequence, reply] of replies) {
     if (session.replies.has(sequence) || sequence < session.acknowledgedBelow) continue
-    keepReply(sessions, session, sequence, { ...reply })
+    keepReply(sessions, session, sequence, reply)
     rows.push(replyRow(machine, session, sequence, reply))
   }
   for (const { key, value, crc } of rows) {

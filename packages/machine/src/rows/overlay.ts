@@ -30,7 +30,11 @@ export interface Overlay {
   readonly cache: RowCache
   readonly lines: Lines
   /** Rows that soon change or go, by whom they are of: written when somebody looks, or the layer is closed. */
-  late: Map<object, () => StoreWrite>
+  late: Map<object, LateRows>
+}
+
+export interface LateRows {
+  rows(): readonly StoreWrite[]
 }
 
 interface FrozenLayer {
@@ -79,22 +83,24 @@ export function overlayPut(overlay: Overlay, { key, value }: StoreWrite): void {
   overlay.activeBytes += WRITE_OVERHEAD_BYTES + key.length + (value?.length ?? 0)
 }
 
-/** `row` is asked for when the layer is closed or looked at, however often it changes until then. */
-export function overlayPutLate(overlay: Overlay, owner: object, row: () => StoreWrite): void {
-  overlay.late.set(owner, row)
+/** The rows are asked for when the layer is closed or looked at, however often they change until then. */
+export function overlayPutLate(overlay: Overlay, owner: object, late: LateRows): void {
+  overlay.late.set(owner, late)
   overlay.snapshot = null
   overlay.activeBytes += WRITE_OVERHEAD_BYTES
 }
 
-/** Whether the owner's row was still to be written; now it never is. */
-export const overlayDropLate = (overlay: Overlay, owner: object): boolean => overlay.late.delete(owner)
+/** If the owner's rows were still to be written, they never are. */
+export function overlayDropLate(overlay: Overlay, owner: object): void {
+  overlay.late.delete(owner)
+}
 
 function putLateRows(overlay: Overlay): void {
   if (overlay.late.size === 0) return
-  const rows = [...overlay.late.values()]
+  const rows = [...overlay.late.values()].flatMap(late => late.rows())
   // Not `clear`: once V8 has moved a Map's table to the old generation, all later tables and what they name follow it there.
   overlay.late = new Map()
-  for (const row of rows) overlayPut(overlay, row())
+  for (const row of rows) overlayPut(overlay, row)
 }
 
 /** Undefined: nobody knows the row, ask the store. Null: there is none. */

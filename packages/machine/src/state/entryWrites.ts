@@ -115,7 +115,7 @@ export function closeEntry(entry: EntryWrites): void {
 
 /** They are in the same layer as all that was written up to them. */
 export function putPositions(machine: Machine, overlay: Overlay): void {
-  if (!overlay.late.has(machine)) overlayPutLate(overlay, machine, () => metaRow(machine))
+  if (!overlay.late.has(machine)) overlayPutLate(overlay, machine, { rows: () => [metaRow(machine)] })
 }
 
 export const chargeOf = (kv: KeyValue): number => versionCharge(kv.key.length, kv.value.length)

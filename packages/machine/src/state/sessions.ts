@@ -68,14 +68,17 @@ export function lentSessions({ byId }: Sessions): Sessions {
     if (!isLendable(id)) continue
     const session = addSession(copy, id, lease)
     session.acknowledgedBelow = acknowledgedBelow
-    for (const [sequence, reply] of replies) keepReply(copy, session, sequence, { ...reply })
+    for (const [sequence, reply] of replies) keepReply(copy, session, sequence, reply)
   }
   return copy
 }
 
 /** Sequences that need not be kept any longer once the client has acknowledged everything below `below`. */
-export const acknowledged = (session: Session, below: number): number[] =>
-  [...session.replies.keys()].filter(sequence => sequence < below)
+export function acknowledged(session: Session, below: number): number[] {
+  const sequences: number[] = []
+  for (const sequence of session.replies.keys()) if (sequence < below) sequences.push(sequence)
+  return sequences
+}
 
 export function forgetReplies(sessions: Sessions, session: Session, sequences: readonly number[]): void {
   for (const sequence of sequences) {

@@ -26,22 +26,34 @@ export const carrier =
   }
 
 const callerOf = ({ fields }: CarriedCall, { host }: CallMeta) => ({
-  traceparent: fields.get('traceparent') ?? '',
-  tracestate: fields.get('tracestate') ?? '',
+  traceparent: valueOf(fields, 'traceparent') ?? '',
+  tracestate: valueOf(fields, 'tracestate') ?? '',
   host,
 })
 
 /** A session numbers single calls, so that one said of the whole stream means nothing. */
 function metaOf({ fields }: CarriedCall, client: CallMeta): CallMeta {
-  if (fields.size === 0) return client.session === '' ? client : { ...client, session: '' }
-  const token = fields.get('token') ?? fields.get('authorization')
+  if (fields.length === 0) return client.session === '' ? client : { ...client, session: '' }
+  const token = valueOf(fields, 'token') ?? valueOf(fields, 'authorization')
+  const hasLeader = valueOf(fields, 'hasleader')
   return {
-    ...client,
-    requireLeader: fields.has('hasleader') ? fields.get('hasleader') === 'true' : client.requireLeader,
-    clientVersion: fields.get('client-api-version') ?? client.clientVersion,
-    session: fields.get('kvorum-session') ?? '',
+    requireLeader: hasLeader === undefined ? client.requireLeader : hasLeader === 'true',
+    clientVersion: valueOf(fields, 'client-api-version') ?? client.clientVersion,
+    remote: client.remote,
+    host: client.host,
+    certificateName: client.certificateName,
     token: token === undefined ? client.token : tokenOf(token),
+    session: valueOf(fields, 'kvorum-session') ?? '',
   }
+}
+
+/** Of the last field with this name, in any letter case. */
+function valueOf(fields: CarriedCall['fields'], wanted: string): string | undefined {
+  for (let at = fields.length - 1; at >= 0; at--) {
+    const { name, value } = fields[at]!
+    if (name.length === wanted.length && (name === wanted || name.toLowerCase() === wanted)) return value
+  }
+  return undefined
 }
 
 class Carried extends UnaryCall {

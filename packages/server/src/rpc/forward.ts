@@ -1,4 +1,5 @@
 import {
+  NO_HEADER,
   ok,
   replyOf,
   type ClientRequest,
@@ -11,7 +12,7 @@ import { toClientRequest, toResponse, type RequestRpc } from '@kvorum/protocol'
 import { responseHeader, type Edge } from '../edge/edge.js'
 import { queuedOptions } from '../edge/requestOptions.js'
 import { checkRequest } from './check.js'
-import { readSessionTag, withSession } from './session.js'
+import { readSessionTag, checkSession } from './session.js'
 import type { Call, RequestOf, ResponseOf, Unary } from './handler.js'
 
 /** A last change to a request: what only the edge knows. */
@@ -85,8 +86,12 @@ export function requestFor<Name extends RequestRpc>(
   adjust: Adjust,
   session: SessionTag | null,
 ): Result<ClientRequest> {
-  const prepared = toClientRequest(name, message)
+  const prepared = toClientRequest(
+    name,
+    message,
+    session === null ? NO_HEADER : { authRevision: null, session },
+  )
   if (!prepared.ok) return prepared
   const refusal = checkRequest(prepared.value, edge.limits)
-  return refusal ?? withSession(adjust(edge, prepared.value.request), session)
+  return refusal ?? checkSession(adjust(edge, prepared.value.request), session)
 }

@@ -84,7 +84,7 @@ export interface CarriedCall {
   readonly request: Buffer
   readonly recipient: Recipient
   /** What it says differently from the client of the stream, by the names that gRPC's metadata has for it. */
-  readonly fields: ReadonlyMap<string, string>
+  readonly fields: readonly pb.PipedField[]
 }
 
 /**

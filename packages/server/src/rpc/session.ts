@@ -1,13 +1,4 @@
-import {
-  ok,
-  refuse,
-  sessionId,
-  NO_HEADER,
-  withHeader,
-  type ClientRequest,
-  type Result,
-  type SessionTag,
-} from '@kvorum/model'
+import { ok, refuse, sessionId, type ClientRequest, type Result, type SessionTag } from '@kvorum/model'
 
 const TAG = /^(\d{1,20}):(\d{1,16}):(\d{1,16})$/
 const ID_MAX = 2n ** 64n - 1n
@@ -37,14 +28,12 @@ export function readSessionTag(text: string): Result<SessionTag | null> {
 }
 
 /**
- * Puts the tag in front of a write of keys. Reads may be sent again anyway; what else changes something cannot
- * be part of a session, and must not look as if it were.
+ * Only writes of keys carry a tag. Reads may be sent again anyway; what else changes something cannot be part of a session,
+ * and must not look as if it were.
  */
-export function withSession(request: ClientRequest, session: SessionTag | null): Result<ClientRequest> {
+export function checkSession(request: ClientRequest, session: SessionTag | null): Result<ClientRequest> {
   if (session === null) return ok(request)
   switch (request.kind) {
-    case 'write':
-      return ok({ ...request, command: withHeader(request.command, { ...NO_HEADER, session }) })
     case 'compact':
     case 'leaseGrant':
     case 'leaseRevoke':

@@ -154,7 +154,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'node/dist/store/flush.js',
     text: 'writes: next.writes,',
     replacement:
-      'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].map(row => row()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
+      'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].flatMap(late => late.rows()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
     seeds: [6],

@@ -220,7 +220,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     id: 'M61',
     title: 'the right half of a shard has its sessions without their answers',
     file: 'machine/dist/state/sessions.js',
-    text: 'keepReply(copy, session, sequence, { ...reply });',
+    text: 'keepReply(copy, session, sequence, reply);',
     replacement: ';',
     profile: 'sessions',
     draw: 11,

@@ -19,7 +19,6 @@ const NAMES: ReadonlyMap<number, Name> = new Map<number, Name>([
 
 /** How exact deadlines are. */
 const ROUND_MS = 100
-const NO_FIELDS: ReadonlyMap<string, string> = new Map()
 
 class Pipe implements StreamIn<pb.PipeRequest> {
   readonly #out: StreamOut<{ closing?: boolean; calls_max?: number }>
@@ -57,7 +56,7 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     const request = {
       name,
       request: call.request as Buffer,
-      fields: fieldsOf(call.metadata),
+      fields: call.metadata,
       recipient: waiting,
     }
     waiting.giveUp = this.#carry(request, result => {
@@ -116,9 +115,6 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     this.#answers.close()
   }
 }
-
-const fieldsOf = (metadata: readonly pb.PipedField[]): ReadonlyMap<string, string> =>
-  metadata.length === 0 ? NO_FIELDS : new Map(metadata.map(({ name, value }) => [name.toLowerCase(), value]))
 
 const malformed = (detail: string): KvError => refuse('malformed', { detail }).error
 const unknownMethod = (method: number): KvError =>
