@@ -1,3 +1,6 @@
+import { readdirSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from '../cluster.js'
 import type { Clusters } from '../clusters.js'
@@ -47,7 +50,17 @@ async function rowOf(cluster: Cluster, space: KeySpace): Promise<string[]> {
   ]
 }
 
+/** Writing the keys takes minutes, and some virtual machines drop pages from their cache that were idle for so long. */
+async function cacheTables({ directory }: Cluster): Promise<void> {
+  const tables = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter(name =>
+    name.endsWith('.ldb'),
+  )
+  // A table may be merged meanwhile.
+  for (const name of tables) await readFile(join(directory, name)).catch(() => null)
+}
+
 async function rateOf(cluster: Cluster, requests: Requests): Promise<number> {
+  await cacheTables(cluster)
   const connections = await Promise.all(cluster.pids.map((_, member) => cluster.connect(member)))
   const { perSecond, failed, firstFailure } = await closedLoop(
     { ...LOAD, requests, connections },
