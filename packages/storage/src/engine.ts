@@ -20,7 +20,7 @@ export interface Engine {
    * `view` was opened. Byte strings of the answer are the caller's.
    */
   fetch(need: StoreNeed, view?: ViewId): Promise<StoreAnswer>
-  /** The same at once; null where only `fetch` can answer (any scan, or more than a few gets). */
+  /** The same at once; null where only `fetch` can answer (any scan, more than a few gets, or a slow disk). */
   fetchNow(need: StoreNeed): StoreAnswer | null
   openView(): ViewId
   /** A view pins old data: close it. Closing twice is allowed; fetches under way finish. */

@@ -1,3 +1,4 @@
+import { setImmediate as nextRound } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import { compress } from 'snappyjs'
 import type { StoreNeed, StoreWrite } from '@kvorum/model'
@@ -5,6 +6,8 @@ import { LevelEngine, MemoryEngine } from '@kvorum/storage'
 import t from 'tap'
 import { BufferedKeys } from '#src/level/bufferedKeys.js'
 import { hashOfKey } from '#src/level/keyFilter.js'
+import { OpenTable } from '#src/level/openTable.js'
+import { ReadAhead } from '#src/level/readAhead.js'
 import { SortedKeys } from '#src/level/sortedKeys.js'
 import { beginBlock, UNPACKED, unpackTo } from '#src/level/unpacker.js'
 import { churn, noise, rowKey, textOf } from './churn.js'
@@ -68,6 +71,62 @@ t.test('LevelDB is asked only for keys that were just written, and for large val
     [fresh, packed, plain],
   )
   await level.close()
+})
+
+/** A store with all its rows in tables. `disk.ms` is how long each get seems to take. */
+async function onSlowDisk(location: string, disk: { ms: number }): Promise<[LevelEngine, MemoryEngine]> {
+  const model = new MemoryEngine()
+  const first = await LevelEngine.open(location)
+  for (const engine of [first, model]) await engine.batch(churn(chance(1), KEYS, 2_000), NO_SYNC)
+  await first.close()
+  let now = 0
+  return [await LevelEngine.open(location, { readsAhead: true, clock: () => (now += disk.ms) }), model]
+}
+
+const FEW: StoreNeed = { gets: ALL.gets.slice(0, 3), scans: [] }
+
+t.test('gets leave a slow disk to the thread pool, until it is quick again', async t => {
+  const disk = { ms: 0.01 }
+  const [level, model] = await onSlowDisk(t.testdir(), disk)
+  const expected = textOf(await model.fetch(ALL))
+  const reads = t.capture(OpenTable.prototype, 'readAhead', OpenTable.prototype['readAhead'])
+  t.equal(textOf(await level.fetch(ALL)), expected)
+  t.equal(reads().length, 0)
+  disk.ms = 1
+  t.equal(textOf(await level.fetch(ALL)), expected)
+  const stored = (await model.fetch(ALL)).values.filter(value => value !== null).length
+  t.ok(reads().length > 0.9 * stored, 'already within the first slice')
+  t.equal(level.fetchNow(FEW), null)
+  t.equal(textOf(await level.fetch(FEW)), textOf(await model.fetch(FEW)))
+  t.not(level.fetchNow({ gets: [Buffer.from('G')], scans: [] }), null, 'other rows are not affected')
+  disk.ms = 0.01
+  for (let round = 0; round < 12; round++) t.equal(textOf(await level.fetch(ALL)), expected)
+  t.equal(textOf(level.fetchNow(FEW)!), textOf(await model.fetch(FEW)))
+  await level.close()
+})
+
+t.test('a get that waits for the disk sees the moment of its call, and closing waits for it', async t => {
+  const [level, model] = await onSlowDisk(t.testdir(), { ms: 1 })
+  const expected = textOf(await model.fetch(ALL))
+  await level.fetch(ALL)
+  const fetched = level.fetch(ALL)
+  await level.batch(churn(chance(2), KEYS, 2_000), NO_SYNC)
+  await level.close()
+  t.equal(textOf(await fetched), expected)
+})
+
+t.test('only a few blocks are read ahead at a time, and one that fails holds up no others', async t => {
+  const ahead = new ReadAhead()
+  const reads = { now: 0, most: 0, ended: 0 }
+  const fail = async (): Promise<void> => {
+    reads.most = Math.max(reads.most, ++reads.now)
+    await nextRound()
+    reads.now--
+    reads.ended++
+    throw new Error('EIO')
+  }
+  for (let round = 0; round < 2; round++) await Promise.all(Array.from({ length: 50 }, () => ahead.run(fail)))
+  t.same(reads, { now: 0, most: 8, ended: 100 })
 })
 
 t.test('a block is unpacked rightly in steps of any size', async t => {

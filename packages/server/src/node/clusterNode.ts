@@ -123,6 +123,7 @@ async function createWith(
   const { writeBufferBytes } = roomNeedsOf((await roomOf(dataDir)).bytes)
   const options: Partial<LevelOptions> = {
     writeBufferBytes,
+    readsAhead: true,
     swept: sweep => setup.logger.debug({ ...sweep }, 'removed deleted rows that slowed down reads'),
   }
   const prepare: Preparations = {

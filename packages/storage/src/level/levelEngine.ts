@@ -14,6 +14,7 @@ import { beginMerge, idleDeletes, type BegunMerge } from './manualMerge.js'
 import { decodeMark, encodeMark, MARK_KEY } from './mark.js'
 import { Moments, type Moment } from './moments.js'
 import type { Database } from './page.js'
+import { ReadAhead } from './readAhead.js'
 import { ScanCache } from './scanCache.js'
 import { rewriteOf, splitKeys } from './splitKeys.js'
 import { Sweeper, type Stretch, type Sweep, type SweptStore } from './sweeper.js'
@@ -31,6 +32,8 @@ export interface LevelOptions {
   readonly clock: () => Millis
   /** Deleted rows that slow down scans are swept away, and this is told. Null: reading never rewrites the files. */
   readonly swept: ((sweep: Sweep) => void) | null
+  /** Whether gets leave a slow disk to the thread pool (readAhead.ts). For a process that has other work meanwhile. */
+  readonly readsAhead: boolean
 }
 
 export const LEVEL_OPTIONS: LevelOptions = {
@@ -38,6 +41,7 @@ export const LEVEL_OPTIONS: LevelOptions = {
   writeBufferBytes: 40 * 1024 * 1024,
   clock: () => performance.now(),
   swept: null,
+  readsAhead: false,
 }
 
 /**
@@ -90,7 +94,7 @@ export class LevelEngine implements StateEngine {
     location: string,
     db: Database,
     guard: TableGuard,
-    { writeBufferBytes, clock, swept }: LevelOptions,
+    { writeBufferBytes, clock, swept, readsAhead }: LevelOptions,
     found: FoundStore,
   ) {
     this.#guard = guard
@@ -98,7 +102,7 @@ export class LevelEngine implements StateEngine {
     this.#db = db
     const scanned = new ScanCache(LIMITS.scanCacheBytes)
     this.#moments = new Moments(db, guard, scanned)
-    this.#reader = new TableReader(guard)
+    this.#reader = new TableReader(guard, clock, readsAhead ? new ReadAhead() : null)
     this.#buffer = new WriteBuffer(writeBufferBytes)
     this.#clock = clock
     this.#sweeper = swept === null ? null : new Sweeper(this.#forSweeps(location), clock, swept)
@@ -293,6 +297,7 @@ export class LevelEngine implements StateEngine {
     this.#assertOpen()
     try {
       const known = this.#reader.getNow(need.gets)
+      if (known === null) return null
       const gets = unanswered(need.gets, known)
       this.#guard.verifyNow(gets)
       const rest = gets.map(key => this.#db.getSync(key) ?? null)

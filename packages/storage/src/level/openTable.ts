@@ -1,5 +1,6 @@
-import { closeSync, openSync, readSync } from 'node:fs'
+import { closeSync, openSync, read, readSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import type { Millis } from '@kvorum/model'
 import { BlockIndex } from './blockIndex.js'
 import { findInBlock, type Found } from './blockSearch.js'
@@ -8,6 +9,7 @@ import type { ListedTable } from './manifest.js'
 import {
   blocksIn,
   partsOf,
+  TRAILER_BYTES,
   verifyBlock,
   verifyIndexes,
   type KeyString,
@@ -37,6 +39,9 @@ export interface Due {
 }
 
 const scratch = Buffer.allocUnsafeSlow(256 * 1024)
+/** Nobody looks at what is read ahead, so all reads share this. */
+const discarded = Buffer.allocUnsafeSlow(UNPACKED_BYTES_MAX + TRAILER_BYTES)
+const readInPool = promisify(read)
 const NO_BLOCKS = new BlockIndex([])
 /** The block that is being unpacked. Keys that are asked for together often lie together. */
 const loaded = { index: NO_BLOCKS, number: 0 }
@@ -90,11 +95,10 @@ export class OpenTable implements TableBytes {
   /** Verifies all that it reads, and throws EngineError. Undefined: the key's block is too large. */
   find(key: Uint8Array, text: KeyString, hash: number): Found | undefined {
     try {
-      if (this.#filter === 'unread') this.#filter = this.#readIndexes()
+      const number = this.blockWith(text, hash)
+      if (number === null) return 'absent'
       const index = this.#index
-      const number = index.firstWith(text)
       const block = index.block(number)
-      if (this.#filter !== 'none' && !this.#filter.mayHave(block.start, hash)) return 'absent'
       if (block.length > UNPACKED_BYTES_MAX) return undefined
       if (loaded.index !== index || loaded.number !== number) {
         loaded.index = beginBlock(verifyBlock(this, block)) ? index : NO_BLOCKS
@@ -104,6 +108,22 @@ export class OpenTable implements TableBytes {
     } catch (error) {
       throw damageTo(this.#name, error)
     }
+  }
+
+  /** The number of the block that may hold the key; null: none does. Throws if an index is damaged. */
+  blockWith(text: KeyString, hash: number): number | null {
+    if (this.#filter === 'unread') this.#filter = this.#readIndexes()
+    const number = this.#index.firstWith(text)
+    return this.#filter === 'none' || this.#filter.mayHave(this.#index.block(number).start, hash)
+      ? number
+      : null
+  }
+
+  /** Brings the block into the page cache. The table has to be held meanwhile. */
+  async readAhead(number: number): Promise<void> {
+    const { start, length } = this.#index.block(number)
+    if (length <= UNPACKED_BYTES_MAX)
+      await readInPool(this.#file!, discarded, 0, length + TRAILER_BYTES, start)
   }
 
   read(start: number, length: number): Buffer {

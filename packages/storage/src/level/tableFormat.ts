@@ -30,7 +30,7 @@ export interface TableBytes {
 }
 
 const FOOTER_BYTES = 48
-const TRAILER_BYTES = 5
+export const TRAILER_BYTES = 5
 const MAGIC = 0xdb47_7524_8b80_fb57n
 export const SNAPPY = 1
 /** LevelDB ends each key with the number and the kind of its write. */

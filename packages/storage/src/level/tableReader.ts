@@ -1,12 +1,20 @@
 import { setImmediate as nextRound } from 'node:timers/promises'
 import { TABLES } from '@kvorum/machine'
+import type { Millis } from '@kvorum/model'
 import { BufferedKeys } from './bufferedKeys.js'
 import { hashOfKey } from './keyFilter.js'
+import type { ReadAhead } from './readAhead.js'
 import type { TableGuard } from './tableGuard.js'
 import type { TableSet } from './tableSet.js'
 
 /** One for each key. Null: there is no such row. Undefined: LevelDB has to be asked. */
 export type TableValues = (Uint8Array | null | undefined)[]
+
+interface Get {
+  readonly key: Uint8Array
+  readonly hash: number
+  isReadAhead: boolean
+}
 
 /** Keys that are looked up between two rounds of the event loop: a few milliseconds. */
 const SLICE_KEYS = 256
@@ -22,10 +30,14 @@ const isCurrent = (key: Uint8Array): boolean => key[0] === TABLES.current
  */
 export class TableReader {
   readonly #guard: TableGuard
+  readonly #clock: () => Millis
+  readonly #ahead: ReadAhead | null
   readonly #buffered = new BufferedKeys()
 
-  constructor(guard: TableGuard) {
+  constructor(guard: TableGuard, clock: () => Millis, ahead: ReadAhead | null) {
     this.#guard = guard
+    this.#clock = clock
+    this.#ahead = ahead
   }
 
   /** A key of the next batch, before LevelDB has it. */
@@ -39,25 +51,29 @@ export class TableReader {
     this.#buffered.written(log)
   }
 
-  /** For a few keys. Throws. */
-  getNow(keys: readonly Uint8Array[]): TableValues {
+  /** For a few keys. Null: they might have to wait for the disk. Throws. */
+  getNow(keys: readonly Uint8Array[]): TableValues | null {
     const tables = this.#tables()
-    return tables === null ? keys.map(() => undefined) : this.#lookUp(tables, keys, this.#hashesOf(keys))
+    if (tables === null) return keys.map(() => undefined)
+    const gets = this.#getsOf(keys)
+    if (this.#ahead?.isNeeded === true && gets.some(get => get !== null)) return null
+    return this.#guard.readOwn(keys, () => gets.map(get => this.#lookUp(tables, get)))
   }
 
   /** As they are at this call. */
   async get(keys: readonly Uint8Array[]): Promise<TableValues> {
-    const tables = keys.length > SLICE_KEYS ? this.#tables() : null
-    if (tables === null) return this.getNow(keys)
-    const hashes = this.#hashesOf(keys)
+    const tables = this.#tables()
+    if (tables === null) return keys.map(() => undefined)
+    const gets = this.#getsOf(keys)
     const values: TableValues = []
     tables.hold()
     try {
-      for (let at = 0; at < keys.length; at += SLICE_KEYS) {
-        if (at > 0) await nextRound()
-        values.push(
-          ...this.#lookUp(tables, keys.slice(at, at + SLICE_KEYS), hashes.slice(at, at + SLICE_KEYS)),
-        )
+      while (values.length < keys.length) {
+        const [from, to] = [values.length, values.length + SLICE_KEYS]
+        const slice = gets.slice(from, to)
+        if (from > 0) await nextRound()
+        if (this.#ahead?.isNeeded === true) await readAhead(this.#ahead, tables, slice)
+        this.#guard.readOwn(keys.slice(from, to), () => this.#lookUpSlice(tables, slice, values))
       }
       return values
     } finally {
@@ -73,18 +89,40 @@ export class TableReader {
   }
 
   /** Null for a key that the tables cannot answer. */
-  #hashesOf(keys: readonly Uint8Array[]): (number | null)[] {
+  #getsOf(keys: readonly Uint8Array[]): (Get | null)[] {
     return keys.map(key => {
       const hash = isCurrent(key) ? hashOfKey(key) : null
-      return hash === null || this.#buffered.mayHave(hash) ? null : hash
+      return hash === null || this.#buffered.mayHave(hash) ? null : { key, hash, isReadAhead: false }
     })
   }
 
-  #lookUp(tables: TableSet, keys: readonly Uint8Array[], hashes: readonly (number | null)[]): TableValues {
-    return this.#guard.readOwn(keys, () =>
-      hashes.map((hash, at) => (hash === null ? undefined : tables.get(keys[at]!, hash))),
-    )
+  /** Stops early if the disk turns out to be slow. */
+  #lookUpSlice(tables: TableSet, gets: readonly (Get | null)[], values: TableValues): void {
+    const wasSlow = this.#ahead?.isNeeded
+    for (const get of gets) {
+      values.push(this.#lookUp(tables, get))
+      if (wasSlow === false && this.#ahead!.isNeeded) return
+    }
   }
+
+  #lookUp(tables: TableSet, get: Get | null): TableValues[number] {
+    if (get === null) return undefined
+    if (this.#ahead === null || get.isReadAhead) return tables.get(get.key, get.hash)
+    const begun = this.#clock()
+    const value = tables.get(get.key, get.hash)
+    this.#ahead.took(this.#clock() - begun)
+    return value
+  }
+}
+
+async function readAhead(ahead: ReadAhead, tables: TableSet, gets: readonly (Get | null)[]): Promise<void> {
+  const reads: Promise<void>[] = []
+  for (const get of gets) {
+    if (get === null || ahead.skipsNext()) continue
+    get.isReadAhead = true
+    reads.push(ahead.run(() => tables.readAhead(get.key, get.hash)))
+  }
+  await Promise.all(reads)
 }
 
 export const unanswered = (keys: readonly Uint8Array[], values: TableValues): Uint8Array[] =>

@@ -39,6 +39,16 @@ export class TableSet {
     return null
   }
 
+  /** Brings the first block that `get` would read into the page cache. */
+  async readAhead(key: Uint8Array, hash: number): Promise<void> {
+    const text = toKeyString(key)
+    for (const [number, run] of this.#runs.entries()) {
+      const table = run[this.#ends[number]!.firstFrom(text)]
+      const block = table === undefined || table.first > text ? null : table.blockWith(text, hash)
+      if (block !== null) return table!.readAhead(block)
+    }
+  }
+
   /** The first keys of the tables that begin between these two, in order. */
   startsBetween(from: Uint8Array, to: Uint8Array): Uint8Array[] {
     const [low, high] = [toKeyString(from), toKeyString(to)]
