@@ -157,7 +157,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].flatMap(late => late.rows()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [6],
+    seeds: [21],
     breaks: BY_ITSELF,
   },
   {
