@@ -115,18 +115,40 @@ t.test('a get that waits for the disk sees the moment of its call, and closing w
   t.equal(textOf(await fetched), expected)
 })
 
-t.test('only a few blocks are read ahead at a time, and one that fails holds up no others', async t => {
-  const ahead = new ReadAhead()
-  const reads = { now: 0, most: 0, ended: 0 }
-  const fail = async (): Promise<void> => {
-    reads.most = Math.max(reads.most, ++reads.now)
-    await nextRound()
-    reads.now--
-    reads.ended++
-    throw new Error('EIO')
-  }
-  for (let round = 0; round < 2; round++) await Promise.all(Array.from({ length: 50 }, () => ahead.run(fail)))
-  t.same(reads, { now: 0, most: 8, ended: 100 })
+for (const [poolSize, most] of [
+  ['16', 8],
+  ['128', 8],
+  [undefined, 2],
+  ['1', 1],
+  ['', 1],
+] as const)
+  t.test(
+    `UV_THREADPOOL_SIZE=${poolSize}: ${most} reads at a time, and one that fails holds up no others`,
+    async t => {
+      const ahead = new ReadAhead(poolSize)
+      const reads = { now: 0, most: 0, ended: 0 }
+      const fail = async (): Promise<void> => {
+        reads.most = Math.max(reads.most, ++reads.now)
+        await nextRound()
+        reads.now--
+        reads.ended++
+        throw new Error('EIO')
+      }
+      const fetch = (): Promise<void> => ahead.run(Array.from({ length: 25 }, () => fail))
+      for (let round = 0; round < 2; round++) await Promise.all([fetch(), fetch()])
+      t.same(reads, { now: 0, most, ended: 100 })
+    },
+  )
+
+t.test('a single get does not wait for all reads of a large fetch', async t => {
+  const ahead = new ReadAhead('16')
+  let begun = 0
+  const read = (): Promise<void> => nextRound(void begun++)
+  const large = ahead.run(Array.from({ length: 256 }, () => read))
+  await ahead.run([read])
+  t.ok(begun < 32)
+  await large
+  t.equal(begun, 257)
 })
 
 t.test('a block is unpacked rightly in steps of any size', async t => {

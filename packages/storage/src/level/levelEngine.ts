@@ -102,7 +102,8 @@ export class LevelEngine implements StateEngine {
     this.#db = db
     const scanned = new ScanCache(LIMITS.scanCacheBytes)
     this.#moments = new Moments(db, guard, scanned)
-    this.#reader = new TableReader(guard, clock, readsAhead ? new ReadAhead() : null)
+    const ahead = readsAhead ? new ReadAhead(process.env['UV_THREADPOOL_SIZE']) : null
+    this.#reader = new TableReader(guard, clock, ahead)
     this.#buffer = new WriteBuffer(writeBufferBytes)
     this.#clock = clock
     this.#sweeper = swept === null ? null : new Sweeper(this.#forSweeps(location), clock, swept)

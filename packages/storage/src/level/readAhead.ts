@@ -7,8 +7,15 @@ const SAMPLE_MS_MAX = 2
 const SAMPLE_WEIGHT = 1 / 64
 /** While the disk is slow, one get in so many still goes straight to it, to find out when that is over. */
 const SAMPLE_EVERY = 32
-/** Half of a server's thread pool. The syncs of the log need it too. */
 const READS_MAX = 8
+/** The size of the thread pool, unless UV_THREADPOOL_SIZE sets it. */
+const DEFAULT_THREADS = 4
+
+/** Leaves half of the thread pool free, because the syncs of the log need it too. */
+function readsFor(poolSize: string | undefined): number {
+  const threads = poolSize === undefined ? DEFAULT_THREADS : Number.parseInt(poolSize, 10)
+  return threads >= 2 ? Math.min(threads >> 1, READS_MAX) : 1
+}
 
 /**
  * Gets read their blocks on the main thread, which is quickest while the tables are in the page cache. After a reboot, or with a store
@@ -19,7 +26,13 @@ export class ReadAhead {
   #meanMs = 0
   #gets = 0
   #reads = 0
+  readonly #readsMax: number
   readonly #waiting = new Queue<() => void>()
+
+  /** `poolSize`: the value of UV_THREADPOOL_SIZE. */
+  constructor(poolSize: string | undefined) {
+    this.#readsMax = readsFor(poolSize)
+  }
 
   get isNeeded(): boolean {
     return this.#meanMs > SLOW_MS
@@ -36,9 +49,20 @@ export class ReadAhead {
     return this.#gets === 0
   }
 
-  /** Never rejects: the get will meet the same error, and reports it. */
-  async run(read: () => Promise<void>): Promise<void> {
-    if (this.#reads < READS_MAX) this.#reads++
+  /**
+   * The reads of one fetch. Only a few of them queue at a time, so fetches take turns and a write's get does not wait for all gets of
+   * a large batch. Never rejects: the get will meet the same error, and reports it.
+   */
+  async run(reads: readonly (() => Promise<void>)[]): Promise<void> {
+    let next = 0
+    const lane = async (): Promise<void> => {
+      while (next < reads.length) await this.#inTurn(reads[next++]!)
+    }
+    await Promise.all(Array.from({ length: Math.min(reads.length, this.#readsMax) }, lane))
+  }
+
+  async #inTurn(read: () => Promise<void>): Promise<void> {
+    if (this.#reads < this.#readsMax) this.#reads++
     else await new Promise<void>(resume => this.#waiting.push(resume))
     await read().catch(() => undefined)
     const next = this.#waiting.shift()

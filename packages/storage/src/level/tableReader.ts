@@ -115,14 +115,14 @@ export class TableReader {
   }
 }
 
-async function readAhead(ahead: ReadAhead, tables: TableSet, gets: readonly (Get | null)[]): Promise<void> {
-  const reads: Promise<void>[] = []
+function readAhead(ahead: ReadAhead, tables: TableSet, gets: readonly (Get | null)[]): Promise<void> {
+  const reads: (() => Promise<void>)[] = []
   for (const get of gets) {
     if (get === null || ahead.skipsNext()) continue
     get.isReadAhead = true
-    reads.push(ahead.run(() => tables.readAhead(get.key, get.hash)))
+    reads.push(() => tables.readAhead(get.key, get.hash))
   }
-  await Promise.all(reads)
+  return ahead.run(reads)
 }
 
 export const unanswered = (keys: readonly Uint8Array[], values: TableValues): Uint8Array[] =>
