@@ -17,7 +17,7 @@ import { figure, markdownTable } from './table.js'
 
 const USAGE = `npm run bench:client -- [options]
   --etcd PATH         the etcd to compare with, or its folder; by default the first one on the PATH
-  --loads LIST        put:256,read:256,put:1,read:1
+  --loads LIST        put:256,read:256,put:1,read:1; put:256:bursts starts the calls together, with rests in between
   --libraries LIST    kvorum, plain (no session), alone (no pipelining), etcd3; the first is compared with the rest (all)
   --nodes N           of each cluster (3)
   --shards N          of kvorum's cluster, up to 100 (1)
@@ -110,11 +110,12 @@ async function takeTurn({ name, cluster, client, turns }: Side, load: string): P
 }
 
 function loadOf(text: string, seconds: string): Load {
-  const [, request, inFlight] = /^(put|read):([1-9]\d*)$/.exec(text) ?? []
+  const [, request, inFlight, bursts] = /^(put|read):([1-9]\d*)(:bursts)?$/.exec(text) ?? []
   if (request === undefined) throw new Error(`--loads: '${text}' is not a load; write for example put:256`)
   return {
     request: request as Load['request'],
     inFlight: Number(inFlight),
+    inBursts: bursts !== undefined,
     measureMs: Number(seconds) * 1000,
     keys: KEYS,
     valueBytes: 256,

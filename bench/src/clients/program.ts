@@ -9,6 +9,8 @@ import { keyOf, LIBRARIES, type LibraryName } from './library.js'
 export interface Load {
   readonly request: 'put' | 'read'
   readonly inFlight: number
+  /** All calls start together, and the program rests once they are answered. The rests do not count as time. */
+  readonly inBursts: boolean
   readonly measureMs: number
   readonly keys: number
   readonly valueBytes: number
@@ -24,6 +26,9 @@ export interface Outcome {
   readonly failed: number
 }
 
+/** Long enough for the client to end its pipelined stream. */
+const REST_MS = 200
+
 const [name, ...endpoints] = process.argv.slice(2)
 const library = await LIBRARIES[name as LibraryName].open(endpoints)
 process.on('message', (load: Load) => void carryOut(load).then(outcome => process.send!(outcome)))
@@ -33,9 +38,9 @@ process.send!('ready')
 async function carryOut(load: Load): Promise<Outcome> {
   const value = Buffer.alloc(load.valueBytes, 'v')
   const times: number[] = []
-  let [isOver, failed] = [false, 0]
+  let [isOver, failed, restedMs] = [false, 0, 0]
   const lane = async (): Promise<void> => {
-    while (!isOver) {
+    do {
       const key = keyOf(Math.floor(Math.random() * load.keys))
       const begun = performance.now()
       try {
@@ -45,23 +50,36 @@ async function carryOut(load: Load): Promise<Outcome> {
         if (!isOver) failed++
         await after(10)
       }
-    }
+    } while (!isOver && !load.inBursts)
   }
+  const allLanes = (): Promise<unknown> => Promise.all(Array.from({ length: load.inFlight }, lane))
   const [begun, before] = [performance.now(), process.cpuUsage()]
-  const lanes = Array.from({ length: load.inFlight }, lane)
-  await after(load.measureMs)
+  const steady = load.inBursts ? null : allLanes()
+  if (steady !== null) await after(load.measureMs)
+  else
+    while (performance.now() - begun < load.measureMs) {
+      restedMs += await rest()
+      await allLanes()
+    }
   const [cpu, ended] = [process.cpuUsage(before), performance.now()]
   isOver = true
-  await Promise.all(lanes)
+  await steady
   times.sort((a, b) => a - b)
   return {
     calls: times.length,
-    seconds: (ended - begun) / 1000,
+    seconds: (ended - begun - restedMs) / 1000,
     p50: median(times),
     p99: times[Math.floor(times.length * 0.99)] ?? NaN,
     cpuMicros: (cpu.user + cpu.system) / times.length,
     failed,
   }
+}
+
+/** Returns how long it took. */
+async function rest(): Promise<number> {
+  const begun = performance.now()
+  await after(REST_MS)
+  return performance.now() - begun
 }
 
 function after(ms: number): Promise<void> {
