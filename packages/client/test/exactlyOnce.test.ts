@@ -126,6 +126,24 @@ function skipping() {
 
 const sessionsOf = (tags: readonly string[]): string[] => tags.map(tag => tag.split(':')[0]!)
 
+t.test('a burst keeps waiting for sessions as long as each is opened in time', async t => {
+  const clock = new ManualClock()
+  const { db, fake } = await rigged(t, [], { clock, pipelining: false })
+  const sessions: string[] = []
+  fake.unary(OPEN, () => {
+    clock.advance(600)
+    return { session: LENDABLE + BigInt(fake.count(OPEN)), lease: BigInt(fake.count(OPEN)), ttl: 60 }
+  })
+  fake.unary('etcdserverpb.KV/Put', (_, metadata) => {
+    sessions.push(String(metadata.get('kvorum-session')[0]))
+    return 'silence'
+  })
+  for (let i = 0; i < 600; i++) db.put('k', 'v', { timeoutMs: 60_000 }).catch(() => undefined)
+  await until(() => sessions.length === 600, 'all are there')
+  t.notOk(sessions.includes('undefined'))
+  t.equal(fake.count(OPEN), 3)
+})
+
 t.test('a session that is slow in most shards is exchanged after a while', async t => {
   const clock = skipping()
   const { db, fake, tags } = await rigged(t, [], { clock, exactlyOnce: true })

@@ -1,9 +1,9 @@
 import { isLendable, sessionId } from '@kvorum/model'
 import type { pb } from '@kvorum/protocol'
 import type { Channel } from '../channel.js'
-import { sleep } from '../clock.js'
+import { TIMER_MAX_MS, type Clock } from '../clock.js'
 import { invalid, KvorumError } from '../error.js'
-import { linkSignals } from '../linkedSignal.js'
+import { follow, unfollow, type Follower } from '../linkedSignal.js'
 import { METHODS } from '../method.js'
 import type { CallOptions } from '../options.js'
 import { SessionLease } from './sessionLease.js'
@@ -17,7 +17,7 @@ const BETTER_AFTER_MS = 5_000
 /** ...up to this: shards may be split at any time. */
 const BETTER_AFTER_MAX_MS = 60_000
 
-/** A write that can do without a session waits no longer for one. */
+/** A write that can do without a session waits no longer for one to be opened. */
 const PATIENCE_MS = 1_000
 
 /** After servers have refused a session, or kept the client waiting, writes do without one for so long, and then for twice as long... */
@@ -78,32 +78,22 @@ export class WriteSessions {
 
   async #waitForPlace(deadline: number, signal: AbortSignal | undefined): Promise<Place | null> {
     const { clock } = this.#channel.settings
+    const isRequired = this.#insistence === 'always'
     // The plain write needs time as well, and tells best what is wrong.
-    const patience = Math.min((deadline - clock.now()) / 2, PATIENCE_MS)
-    const until = this.#insistence === 'always' ? deadline : clock.now() + patience
+    const until = isRequired ? deadline : (clock.now() + deadline) / 2
     while (clock.now() >= this.#plainUntil && clock.now() < until && signal?.aborted !== true) {
       const place = this.#freePlace()
       if (place !== null) return place
       this.#opening ??= this.#open().finally(() => (this.#opening = null))
-      await this.#patiently(this.#opening, until, signal)
+      // For each opening anew: in a large burst, earlier writes take all places of the first sessions.
+      const patience = Math.min(until - clock.now(), isRequired ? Infinity : PATIENCE_MS)
+      const isLate = await isLateFor(this.#opening, clock, patience, signal)
       // Those who come next need not wait in vain as well.
-      if (clock.now() >= until && patience === PATIENCE_MS) this.#doWithout()
+      if (isLate && patience === PATIENCE_MS) this.#doWithout()
     }
-    const needsSession = this.#insistence === 'always' && clock.now() >= this.#plainUntil
+    const needsSession = isRequired && clock.now() >= this.#plainUntil
     if (needsSession && signal?.aborted !== true) throw noSessionInTime()
     return null
-  }
-
-  /** The opening is for all who wait, and goes on when one of them gives up. */
-  async #patiently(opening: Promise<void>, until: number, signal: AbortSignal | undefined): Promise<void> {
-    const { clock } = this.#channel.settings
-    const opened = new AbortController()
-    const over = linkSignals(signal, opened.signal)
-    const givenUp = sleep(clock, until - clock.now(), over.signal).catch(() => undefined)
-    await Promise.race([opening, givenUp]).finally(() => {
-      opened.abort()
-      over.unlink()
-    })
   }
 
   #replaceSlow(): void {
@@ -171,6 +161,26 @@ export class WriteSessions {
     }
     this.#slow = [...this.#slow, session]
   }
+}
+
+/** Resolves with false if the opening ends in time, or the signal is aborted. The opening is for all who wait, and goes on. */
+function isLateFor(
+  opening: Promise<void>,
+  clock: Clock,
+  ms: number,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const end = (isLate: boolean): void => {
+      stopTimer()
+      if (signal) unfollow(signal, follower)
+      resolve(isLate)
+    }
+    const follower: Follower = { abort: () => end(false) }
+    const stopTimer = clock.timer(Math.min(ms, TIMER_MAX_MS), () => end(true))
+    if (signal) follow(signal, follower)
+    void opening.catch(reject).then(() => end(false))
+  })
 }
 
 const noSessionInTime = (): KvorumError =>
