@@ -247,6 +247,8 @@ export class Transport {
         const asked = this.#session.headers(others)
         const headers = asked instanceof Promise ? await attempts.untilToken(asked) : asked
         const way = this.#ways?.to(endpoint) ?? null
+        const opening = way?.prepare(method.path, message, headers)?.wait(attempts.leftMs()) ?? null
+        if (opening !== null) await opening
         sent = {
           endpoint,
           way,

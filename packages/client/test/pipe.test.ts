@@ -1,3 +1,6 @@
+import { syncBuiltinESMExports } from 'node:module'
+import timers from 'node:timers'
+import { setImmediate as nextRound } from 'node:timers/promises'
 import { status } from '@grpc/grpc-js'
 import { codec, pb, type Init } from '@kvorum/protocol'
 import t, { type Test } from 'tap'
@@ -268,6 +271,71 @@ t.test('a server without it is asked once on each connection', async t => {
   t.equal(asked, 2)
   for (let i = 0; i < 20; i++) await some()
   t.equal(asked, 2)
+})
+
+const BURST = 500
+/** The calls before the one that opens a stream. */
+const ALONE = 7
+
+const burst = (db: KvorumClient): Promise<unknown> =>
+  Promise.all(Array.from({ length: BURST }, () => db.put('k', 'v', { timeoutMs: 60_000 })))
+
+t.test('a burst waits for the stream that it opens', async t => {
+  // Without its timer, the wait lasts until the server responds, however slow the machine is.
+  const { restore } = t.capture(timers, 'setTimeout', () => undefined)
+  syncBuiltinESMExports()
+  t.teardown(() => {
+    restore()
+    syncBuiltinESMExports()
+  })
+  const server = await FakeServer.start(t)
+  const heard = takePipes(server, BURST)
+  server.unary(PUT, () => ({ header }))
+  const done = burst(await clientOf(t, [server]))
+  await until(() => heard.calls.length + server.count(PUT) === BURST, 'all are there')
+  t.equal(server.count(PUT), ALONE)
+  heard.streams[0]!.write({ answers: heard.calls.map(({ number }) => ({ number, response: putResponse })) })
+  await done
+})
+
+for (const [what, reply] of [
+  ['refuses the stream', stream => stream.emit('error', { code: status.UNIMPLEMENTED, details: 'unknown' })],
+  ['says nothing on the stream', () => undefined],
+] as const satisfies [string, (stream: FakeStream<typeof PIPE>) => unknown][])
+  t.test(`a burst goes call by call if the server ${what}`, async t => {
+    const server = await FakeServer.start(t)
+    server.duplex(PIPE, reply)
+    server.unary(PUT, () => ({ header }))
+    await burst(await clientOf(t, [server]))
+    t.equal(server.count(PUT), BURST)
+  })
+
+t.test('a write that is given up while it waits for the stream is never sent', async t => {
+  const server = await FakeServer.start(t)
+  const gone = new AbortController()
+  const keys: string[] = []
+  server.duplex(PIPE, () => undefined)
+  server.unary(PUT, ({ key }) => (keys.push(Buffer.from(key).toString()), { header }))
+  const db = await clientOf(t, [server])
+  const others = burst(db)
+  const reason = new Error('enough')
+  const given = db.put('given up', 'v', { signal: gone.signal }).catch((error: unknown) => error)
+  await nextRound()
+  gone.abort(reason)
+  t.equal(await given, reason, 'its outcome is not in doubt')
+  await others
+  await db.put('last', 'v')
+  t.notOk(keys.includes('given up'))
+})
+
+t.test('answers that came before the end of the stream are all delivered', async t => {
+  const { heard, db } = await piped(t, {}, BURST)
+  const done = burst(db)
+  await until(() => heard.calls.length === BURST, 'all are there')
+  const answers = heard.calls.map(({ number }) => ({ number, response: putResponse }))
+  heard.streams.at(-1)!.write({ answers })
+  heard.streams.at(-1)!.end()
+  await t.resolves(done)
 })
 
 t.test('a few calls, and a client that is told so, open no stream', async t => {

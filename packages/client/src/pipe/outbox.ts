@@ -12,7 +12,7 @@ const MESSAGE_BYTES_MAX = 256 * 1024
 const CALL_BYTES = 32
 const FIELD_BYTES = 8
 /** Not taken by the connection yet. Calls beyond it go by themselves; without it a slow server would fill the memory. */
-const UNSENT_BYTES_MAX = 1024 * 1024
+const UNSENT_BYTES_MAX = 4 * 1024 * 1024
 
 /**
  * What one stream has to say. The gRPC library sends only one message in a round of the event loop, and queues the rest. So the first

@@ -12,6 +12,8 @@ import type { GrpcCalls } from '../endpoint.js'
 import { notConnected } from '../error.js'
 import { metadataOf, NO_HEADERS, tokenIn, type Headers } from '../headers.js'
 import { Deadlines } from './deadlines.js'
+import { Greeting } from './greeting.js'
+import { Inbox } from './inbox.js'
 import { Outbox } from './outbox.js'
 
 const PATH = '/kvorum.v1.Pipe/Open'
@@ -42,11 +44,13 @@ export const IDLE_MS = 50
 /**
  * One stream to one server, with many calls under way:
  *
- *   call -> outbox -> one message for each turn of the event loop -> server -> answers, as they are ready
+ *   call -> outbox -> one message for each turn of the event loop -> server -> answers, as they are ready -> inbox
  */
 export class Pipe {
+  readonly greeting = new Greeting()
   readonly #stream: ClientDuplexStream<Buffer, Buffer>
   readonly #outbox: Outbox
+  readonly #inbox = new Inbox(answer => this.#answer(answer))
   readonly #token: string
   readonly #waiting = new IdMap<Waiting>()
   readonly #deadlines = new Deadlines(now => this.#expire(now))
@@ -69,7 +73,9 @@ export class Pipe {
     this.#stream.on('status', (status: StatusObject) => {
       this.#closing = true
       this.#deadlines.close()
+      this.#inbox.deliverAll()
       this.#lose(status)
+      this.greeting.end()
       ended(status, this.#callsMax > 0)
     })
   }
@@ -156,12 +162,13 @@ export class Pipe {
 
   #receive({ answers, calls_max, closing }: pb.PipeResponse): void {
     if (calls_max > 0) this.#open(calls_max)
-    for (const answer of answers) this.#answer(answer)
+    this.#inbox.add(answers)
     if (closing) this.#end()
   }
 
   #open(callsMax: number): void {
     this.#callsMax = callsMax
+    this.greeting.end()
     const look = (): void => {
       if (this.#closing) return
       if (this.#waiting.size === 0 && this.#seen === this.#last) return this.#end()

@@ -3,6 +3,7 @@ import { pb } from '@kvorum/protocol'
 import type { Target } from '../endpoint.js'
 import { arePrintable, type Headers } from '../headers.js'
 import { METHODS } from '../method.js'
+import type { Greeting } from './greeting.js'
 import { IDLE_MS, Pipe } from './pipe.js'
 
 const PIPED: ReadonlyMap<string, number> = new Map([
@@ -18,6 +19,12 @@ const REQUEST_BYTES_MAX = 32 * 1024
 const CALLS_MIN = 8
 /** After a stream that ended for a reason that may pass. */
 const PAUSE_MS = 1_000
+
+/** Null: the call cannot go in a stream. The library refuses one whose headers are not printable. */
+function methodOf(path: string, request: Uint8Array, headers: Headers): number | null {
+  const method = PIPED.get(path)
+  return method !== undefined && request.length <= REQUEST_BYTES_MAX && arePrintable(headers) ? method : null
+}
 
 /** How calls to one server go: those of a program that makes many share a stream, where the server has it. */
 export class Way {
@@ -36,19 +43,23 @@ export class Way {
     this.#open = open
   }
 
-  /** Whether there is a stream that takes more calls. */
+  /** Whether there is a stream that takes more calls, or is about to. */
   get isPiped(): boolean {
-    return this.#pipe?.hasRoom === true
+    return this.#pipe !== null && (this.#pipe.hasRoom || this.#pipe.greeting.isAwaited)
+  }
+
+  /** Before every call: opens a stream if that pays off. Returns what the call may wait for, to use the stream. */
+  prepare(path: string, request: Uint8Array, headers: Headers): Greeting | null {
+    if (this.#pipe?.greeting.isAwaited === false || methodOf(path, request, headers) === null) return null
+    if (this.#pipe === null && this.#isWorthOne()) this.#openPipe(headers)
+    return this.#pipe?.greeting ?? null
   }
 
   /** Null: the call goes by itself. */
   pipeFor(path: string, request: Uint8Array, headers: Headers): { pipe: Pipe; method: number } | null {
-    const method = PIPED.get(path)
-    if (method === undefined || request.length > REQUEST_BYTES_MAX) return null
-    // The library refuses such a call.
-    if (!arePrintable(headers)) return null
-    if (this.#pipe === null && this.#isWorthOne()) this.#openPipe(headers)
-    return this.#pipe?.hasRoom === true ? { pipe: this.#pipe, method } : null
+    if (this.#pipe?.hasRoom !== true) return null
+    const method = methodOf(path, request, headers)
+    return method === null ? null : { pipe: this.#pipe, method }
   }
 
   #isWorthOne(): boolean {
