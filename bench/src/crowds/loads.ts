@@ -1,3 +1,4 @@
+import type { Queue } from '@kvorum/client'
 import { fill } from '../fill.js'
 import { Http2Connection } from '../http2/connection.js'
 import { HOST } from '../loopback.js'
@@ -66,6 +67,10 @@ async function addJobs({ client, size }: Crowd): Promise<void> {
 
 async function work({ client }: Crowd, at: number): Promise<void> {
   await using queue = client(at).queue('queue')
+  await finishJobs(queue)
+}
+
+async function finishJobs(queue: Queue): Promise<void> {
   const options = patiently()
   for (let job = 0; job < JOBS_EACH; job++) await (await queue.take(options)).done()
 }
@@ -73,6 +78,13 @@ async function work({ client }: Crowd, at: number): Promise<void> {
 const fullQueue: Load = async crowd => {
   await addJobs(crowd)
   return at => work(crowd, at)
+}
+
+/** The workers of one process. */
+const sharedQueue: Load = async crowd => {
+  await addJobs(crowd)
+  const queue = crowd.client(0).queue('queue')
+  return () => finishJobs(queue)
 }
 
 const fillingQueue: Load = crowd =>
@@ -86,5 +98,6 @@ export const LOADS: readonly (readonly [name: string, size: number, load: Load])
   ['Go mutex', 2_000, mutex],
   ['mutex joins', 2_000, mutexJoins],
   ['full queue', 100, fullQueue],
+  ['shared queue', 100, sharedQueue],
   ['filling queue', 100, fillingQueue],
 ]

@@ -13,6 +13,8 @@ export interface CarriedOptions extends CallOptions {
   readonly headers?: Headers
   /** An earlier attempt at this write may have been applied. The response is then the one from that time. */
   readonly mayBeReplay?: boolean
+  /** The caller finds out by itself what became of a write that got no response. */
+  readonly needsNoSession?: boolean
 }
 
 /** What carries the calls of a client: the transport, or a namespace in front of it. */

@@ -148,6 +148,17 @@ export class Keyspace {
     return txnResult(await callWith(this.#channel, 'call', METHODS.txn, request, kind, options))
   }
 
+  /**
+   * For callers that find out by themselves what became of a write that got no response. Outside the first shard, a put with a
+   * lease is much cheaper without a session.
+   * @internal
+   */
+  async txnWithoutSession(txn: Txn): Promise<TxnResult> {
+    return txnResult(
+      await this.#channel.unary(METHODS.txn, txnRequest(txn), 'write', { needsNoSession: true }),
+    )
+  }
+
   /** Starts a watch immediately; see Watcher. */
   watch(keys: Keys, options: WatchOptions = {}): Watcher {
     return new Watcher(this.#channel, keys, options)

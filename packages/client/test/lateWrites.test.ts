@@ -67,23 +67,7 @@ t.test('a user who may only write can register', async t => {
   t.equal(server.count('etcdserverpb.KV/Put'), 1)
 })
 
-t.test('a queue stops using the lease of a claim that may arrive late', async t => {
-  const { server, db } = await start(t)
-  const job = { key: Buffer.from('mail/jobs/1'), create_revision: CREATED }
-  const leases: bigint[] = []
-  server.unary(RANGE, ({ key }) => ({ kvs: String(key) === 'mail/jobs/' ? [job] : [] }))
-  server.unary(TXN, ({ success }) =>
-    leases.push(success[0]!.request_put!.lease) === 1 ? TIMED_OUT : { succeeded: true },
-  )
-  const queue = db.queue('mail')
-  const jobs = [await queue.take(), await queue.take()]
-  t.same(leases, [1n, 1n, 2n])
-  await queue.close()
-  t.ok(jobs.every(({ signal }) => signal.aborted))
-  t.equal(server.count('etcdserverpb.Lease/LeaseRevoke'), 2)
-})
-
-t.test('such a lease ends with its last use, however busy the next one is', async t => {
+t.test('a retired lease ends with its last use, however busy the next one is', async t => {
   const clock = new ManualClock()
   const { db } = await start(t, { clock })
   const shared = new SharedLease(db, 600)

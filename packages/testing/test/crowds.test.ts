@@ -20,11 +20,12 @@ t.test('takes of one queue object do not compete, and get their jobs in order', 
   await simulate(ONE_NODE, async ({ db }) => {
     const queue = db.queue('q')
     const names = await add(queue, 30)
-    const claims = t.capture(db, 'txn', db.txn.bind(db))
+    const claims = t.capture(db, 'txnWithoutSession', db.txnWithoutSession.bind(db))
     const ranges = t.capture(db, 'range', db.range.bind(db))
     t.same(namesOf(await Promise.all(each(30, () => queue.take()))), names)
     t.equal(claims().length, 30)
-    t.match(ranges().at(-1)!.args[1], { keysOnly: true }, 'the values of taken jobs are not fetched')
+    const searches = ranges().map(({ args }) => args[1]?.keysOnly)
+    t.same(searches, [true, true], 'they share one search, which fetches no values')
   })
 })
 
@@ -56,11 +57,11 @@ t.test('a take can be aborted anywhere in the line, and closing the client ends 
 t.test('many workers need few attempts for each job', async t => {
   await simulate(ONE_NODE, async ({ db }) => {
     const names = await add(db.queue('q'), 100)
-    const claims = t.capture(db, 'txn', db.txn.bind(db))
+    const claims = t.capture(db, 'txnWithoutSession', db.txnWithoutSession.bind(db))
     const jobs = await Promise.all(each(100, () => db.queue('q').take()))
     t.same(namesOf(jobs).sort(), names.sort())
     const { length } = claims()
-    t.ok(length < 100 * 15, `${length} claims`)
+    t.ok(length < 100 * 5, `${length} claims`)
   })
 })
 

@@ -62,7 +62,8 @@ class OnceChannel implements Channel {
     options: CarriedOptions = {},
   ): Promise<Response> {
     if (method.path === METHODS.leases.path) return this.#leases(method, request, options)
-    if (kind === 'read' || !WRITES.has(method.path)) return this.#inner.unary(method, request, kind, options)
+    if (kind === 'read' || !WRITES.has(method.path) || options.needsNoSession === true)
+      return this.#inner.unary(method, request, kind, options)
     return this.#write(method, request, options)
   }
 

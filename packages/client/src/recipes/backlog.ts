@@ -1,4 +1,3 @@
-import type { Entry } from '../entry.js'
 import type { Keyspace } from '../keyspace.js'
 import { op } from '../txn.js'
 
@@ -8,16 +7,14 @@ interface Call {
 
 /** With fewer jobs than this, sorting them all for each `take` is cheap. */
 const LONG_QUEUE = 128
-/** With more, fetching the values of all taken jobs costs more than another request for the free one. */
-const FEW_TAKEN = 8
 const REMEMBERED = 1_024
 /** Jobs that one transaction asks for. Servers allow 128 operations by default. */
-const CHECKED = 16
+const CHECKED_MAX = 32
 
-const OLDEST_FIRST = { sortBy: 'create', order: 'ascending' } as const
+const OLDEST_FIRST = { sortBy: 'create', order: 'ascending', keysOnly: true } as const
 
 /**
- * Finds a queue's oldest free job. The server may have to sort all jobs for that, so the oldest ones of a long queue are
+ * Finds a queue's oldest free jobs. The server may have to sort all jobs for that, so the oldest ones of a long queue are
  * remembered. Their order cannot change: a new job is younger than all of them.
  */
 export class Backlog {
@@ -31,44 +28,47 @@ export class Backlog {
     this.#jobs = jobs
   }
 
-  /** `taken`: how many jobs are not free, at most. 'gone': another worker has just finished the one that was found. */
-  async first(
+  /** The keys of about `wanted` jobs, oldest first; none only if no job is free. `taken`: how many are not free, at most. */
+  async free(
     isFree: (key: Uint8Array) => boolean,
     taken: number,
+    wanted: number,
     call: Call,
-  ): Promise<Entry | 'none' | 'gone'> {
-    const remembered = await this.#firstRemembered(isFree, call)
-    if (remembered !== undefined) return remembered
-    const jobs = { prefix: this.#jobs }
-    const keysOnly = taken > FEW_TAKEN
-    const { entries, count } = await this.#db.range(jobs, {
-      ...call,
-      ...OLDEST_FIRST,
-      limit: taken + 1,
-      keysOnly,
-    })
-    if (count - taken > LONG_QUEUE) {
-      const many = { ...call, ...OLDEST_FIRST, limit: taken + REMEMBERED, keysOnly: true }
-      this.#oldest = (await this.#db.range(jobs, many)).entries.map(({ key }) => key)
-    } else this.#oldest = []
-    const first = entries.find(({ key }) => isFree(key))
-    if (first === undefined) return 'none'
-    return keysOnly ? ((await this.#db.get(first.key, call)) ?? 'gone') : first
+  ): Promise<Uint8Array[]> {
+    const remembered = await this.#remembered(isFree, wanted, call)
+    if (remembered.length > 0) return remembered
+    const { keys, count } = await this.#list(taken + wanted, call)
+    this.#oldest = count - taken > LONG_QUEUE ? (await this.#list(taken + REMEMBERED, call)).keys : []
+    return keys.filter(isFree)
   }
 
-  async #firstRemembered(isFree: (key: Uint8Array) => boolean, call: Call): Promise<Entry | undefined> {
-    for (;;) {
-      const keys = firstOf(this.#oldest, isFree, CHECKED)
-      if (keys.length === 0) return undefined
-      const reads = keys.map(key => op.range({ key }, { keysOnly: true }))
-      const { results } = await this.#db.txn({ success: reads }, call)
-      const exists = results.map(result => result.kind === 'range' && result.entries.length > 0)
-      const first = keys[exists.indexOf(true)]
-      const entry = first === undefined ? null : await this.#db.get(first, call)
-      const finished = new Set(keys.filter((key, at) => !exists[at] || (key === first && entry === null)))
-      this.#oldest = this.#oldest.filter(key => !finished.has(key))
-      if (entry !== null) return entry
+  async #list(limit: number, call: Call): Promise<{ keys: Uint8Array[]; count: number }> {
+    const { entries, count } = await this.#db.range(
+      { prefix: this.#jobs },
+      { ...call, ...OLDEST_FIRST, limit },
+    )
+    return { keys: entries.map(({ key }) => key), count }
+  }
+
+  async #remembered(isFree: (key: Uint8Array) => boolean, wanted: number, call: Call): Promise<Uint8Array[]> {
+    const found = new Set<Uint8Array>()
+    while (found.size < wanted) {
+      const count = Math.min(2 * wanted, CHECKED_MAX)
+      const keys = firstOf(this.#oldest, key => !found.has(key) && isFree(key), count)
+      if (keys.length === 0) break
+      for (const key of await this.#unfinished(keys, call)) found.add(key)
     }
+    return [...found]
+  }
+
+  /** Forgets the others. */
+  async #unfinished(keys: readonly Uint8Array[], call: Call): Promise<Uint8Array[]> {
+    const reads = keys.map(key => op.range({ key }, { keysOnly: true }))
+    const { results } = await this.#db.txn({ success: reads }, call)
+    const exists = results.map(result => result.kind === 'range' && result.entries.length > 0)
+    const finished = new Set(keys.filter((_, at) => !exists[at]))
+    this.#oldest = this.#oldest.filter(key => !finished.has(key))
+    return keys.filter(key => !finished.has(key))
   }
 }
 

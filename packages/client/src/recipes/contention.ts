@@ -6,7 +6,7 @@ const PAUSE_MIN_MS = 2
 const PAUSE_MAX_MS = 2_000
 
 /**
- * Pauses for a worker that has lost the race for a job. Only one can win each time, so if all tried again at once, their
+ * Pauses for a worker that has lost the race for a job. Only a few can win each time, so if all tried again at once, their
  * failures would keep the cluster busy. A pause is random, and at most as long as the worker has been trying. That fits any
  * number of rivals and any distance to the servers. It favours newcomers, so it does not suit work in which all must succeed.
  */
@@ -30,13 +30,16 @@ export class Contention {
     await sleep(clock, longestMs * clock.random(), signal).finally(unlink)
   }
 
-  /** Time with nothing to compete for shortens later pauses. */
   async whileIdle(wait: Promise<unknown>): Promise<void> {
-    const { clock } = this.#db
-    const begun = clock.now()
-    const triedMs = Math.min(PAUSE_MAX_MS, begun - this.#since)
+    const begun = this.#db.clock.now()
     await wait
-    const now = clock.now()
+    this.wasIdleSince(begun)
+  }
+
+  /** Time with nothing to compete for shortens later pauses. */
+  wasIdleSince(begun: number): void {
+    const triedMs = Math.min(PAUSE_MAX_MS, begun - this.#since)
+    const now = this.#db.clock.now()
     this.#since = now - Math.max(0, triedMs - (now - begun))
   }
 }

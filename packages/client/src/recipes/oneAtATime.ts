@@ -5,6 +5,11 @@ export class OneAtATime {
   /** The first is running. */
   readonly #line = new Set<() => void>()
 
+  /** Including the one that is running. */
+  get size(): number {
+    return this.#line.size
+  }
+
   /** The signal ends only the wait for its turn. */
   async run<Value>(work: () => Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
     if (signal?.aborted === true) throw signal.reason

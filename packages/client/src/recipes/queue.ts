@@ -1,21 +1,20 @@
-import { concatBytes, equalBytes, fromUtf8, toKeyString, utf8 } from '@kvorum/model'
-import { backoffMs, RETRY_DEFAULT } from '../backoff.js'
-import { newId, sleep } from '../clock.js'
-import type { Entry } from '../entry.js'
-import { isClosedError, KvorumError } from '../error.js'
+import { concatBytes, equalBytes, toKeyString, utf8 } from '@kvorum/model'
+import { newId } from '../clock.js'
+import { KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
-import type { Lease } from '../lease.js'
 import { unlessAborted } from '../linkedSignal.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
-import { compare, op, type Comparison, type Txn, type TxnResult } from '../txn.js'
+import { compare, op } from '../txn.js'
 import type { WatchEvent } from '../watch.js'
 import { Backlog } from './backlog.js'
+import { Bid, CANDIDATES_MAX, isIndeterminate } from './bid.js'
 import { nextChange } from './changes.js'
 import { Contention } from './contention.js'
+import { Job } from './job.js'
 import { OneAtATime } from './oneAtATime.js'
-import { again, folderOf, untilKnown } from './place.js'
+import { folderOf } from './place.js'
 import { SharedLease, type LeaseUse } from './sharedLease.js'
 
 export interface QueueOptions {
@@ -24,6 +23,21 @@ export interface QueueOptions {
 }
 
 const TTL_DEFAULT = 10
+/** Of a bid while there are no rivals. */
+const CANDIDATES_MIN = 2
+/** Takes that one search serves. */
+const TAKES_MAX = 128
+
+interface Wait {
+  readonly signal?: AbortSignal
+}
+
+/** Free jobs that no take of this object has gone for yet, oldest first. */
+interface Found {
+  /** The number of the search. */
+  readonly search: number
+  readonly jobs: Uint8Array[]
+}
 
 /**
  * A first-in, first-out job queue. A job that has been taken stays in the queue, hidden from other workers, until it is
@@ -39,8 +53,14 @@ export class Queue {
   readonly #jobs: Uint8Array
   readonly #taken: Uint8Array
   readonly #backlog: Backlog
-  /** Concurrent calls of `take` would all go for the same job. */
+  /** Concurrent calls of `take` share a search, and then each goes for another job. */
   readonly #takes = new OneAtATime()
+  #searches = 0
+  #found: Found = { search: 0, jobs: [] }
+  /** Resolves when the takes since the last search have their jobs, or have failed. */
+  #claimed: Promise<void> = Promise.resolve()
+  /** How many candidates a bid has. */
+  #width = CANDIDATES_MIN
   /** Of all that was taken here. */
   readonly #lease: SharedLease
 
@@ -84,23 +104,35 @@ export class Queue {
    */
   async take(options: { readonly signal?: AbortSignal } = {}): Promise<Job> {
     checkNames('wait', options)
-    return this.#takes.run(() => this.#take(options), options.signal)
+    const contention = new Contention(this.#db)
+    for (;;) {
+      const [searched, queuedAt] = [this.#searches, this.#db.clock.now()]
+      const { claiming } = await this.#takes.run(async () => {
+        contention.wasIdleSince(queuedAt)
+        // An earlier search would not know of jobs that were released before this call.
+        const isFound = this.#found.search > searched && this.#found.jobs.length > 0
+        if (!isFound) this.#found = await this.#untilFound(contention, options)
+        return { claiming: this.#claimNext(options) }
+      }, options.signal)
+      const job = await claiming
+      if (job !== null) return job
+      await contention.pause(options.signal)
+    }
   }
 
-  async #take(options: { readonly signal?: AbortSignal }): Promise<Job> {
-    const { signal } = options
-    const contention = new Contention(this.#db)
-    for (let wasWoken = false; ;) {
-      const taken = await this.#db.range({ prefix: this.#taken }, { ...options, keysOnly: true })
+  async #untilFound(contention: Contention, wait: Wait): Promise<Found> {
+    // Until then their jobs would look free.
+    await unlessAborted(this.#claimed, wait.signal)
+    for (let wasWoken = false; ; wasWoken = !wasWoken) {
+      const search = ++this.#searches
+      const taken = await this.#db.range({ prefix: this.#taken }, { ...wait, keysOnly: true })
       const names = new Set(taken.entries.map(({ key }) => idOf(key, this.#taken)))
       const isFree = (key: Uint8Array): boolean => !names.has(idOf(key, this.#jobs))
-      const first = await this.#backlog.first(isFree, names.size, options)
-      const job = typeof first === 'string' ? null : await this.#claim(first, signal)
-      if (job !== null) return job
-      const hasLost: boolean = first !== 'none' || wasWoken
-      if (hasLost) await contention.pause(signal)
-      else await contention.whileIdle(this.#untilOffered(taken.revision + 1, signal))
-      wasWoken = !hasLost
+      const wanted = Math.min(this.#takes.size, TAKES_MAX) + this.#width - 1
+      const jobs = await this.#backlog.free(isFree, names.size, wanted, wait)
+      if (jobs.length > 0) return { search, jobs }
+      if (wasWoken) await contention.pause(wait.signal)
+      else await contention.whileIdle(this.#untilOffered(taken.revision + 1, wait.signal))
     }
   }
 
@@ -128,146 +160,48 @@ export class Queue {
     return this.close()
   }
 
-  /** Null: somebody else was quicker. */
-  async #claim(entry: Entry, signal: AbortSignal | undefined): Promise<Job | null> {
+  /** Null: others were quicker. */
+  #claimNext(wait: Wait): Promise<Job | null> {
+    const { jobs } = this.#found
     const use = this.#lease.use()
+    const claiming = this.#claim(use, jobs.slice(0, this.#width), wait)
+    jobs.shift()
+    const ended = claiming.then(job => job ?? use.end(), use.end)
+    this.#claimed = Promise.all([this.#claimed, ended]).then(() => undefined)
+    return claiming
+  }
+
+  async #claim(use: LeaseUse, jobs: readonly Uint8Array[], wait: Wait): Promise<Job | null> {
+    const lease = await unlessAborted(use.lease, wait.signal)
+    wait.signal?.throwIfAborted()
+    const claimOf = (id: Uint8Array): Uint8Array => concatBytes(this.#taken, id)
+    const candidates = jobs.map(job => ({ job, claim: claimOf(job.subarray(this.#jobs.length)) }))
+    const bid = new Bid(this.#db, candidates, lease, claimOf)
+    // The signal does not cancel the request: a canceled bid could be applied after it has been withdrawn.
+    const placing = bid.place(() => this.#lease.retire(lease))
     let job: Job | null = null
     try {
-      job = await this.#claimWith(use, entry, signal)
+      const place = await unlessAborted(placing, wait.signal)
+      this.#adapt(place)
+      const won = candidates[place]
+      // Null if somebody has deleted it by hand.
+      const entry = won === undefined ? null : await this.#db.get(won.job, wait)
+      if (entry !== null)
+        job = new Job(this.#db, entry, { key: won!.claim, token: bid.token, end: use.end }, lease.signal)
       return job
     } finally {
-      if (job === null) use.end()
+      if (job === null) withdraw(bid, placing).catch(() => undefined)
     }
   }
 
-  async #claimWith(use: LeaseUse, entry: Entry, signal: AbortSignal | undefined): Promise<Job | null> {
-    const lease = await unlessAborted(use.lease, signal)
-    signal?.throwIfAborted()
-    const key = concatBytes(this.#taken, entry.key.subarray(this.#jobs.length))
-    // Tells whose claim is there when the first answer has got lost.
-    const token = newId(this.#db.clock)
-    const txn = {
-      compares: [compare.exists(entry.key), compare.missing(key)],
-      success: [op.put(key, token, { lease })],
-      failure: [op.get(key)],
-    }
-    // The signal does not cancel the request: a canceled claim could be applied after it has been withdrawn.
-    const claiming = again(this.#db, () => this.#sendClaim(txn, lease), undefined)
-    const { succeeded, results } = await unlessAborted(claiming, signal).catch((error: unknown) => {
-      this.#withdraw(claiming, key, token, lease).catch(() => undefined)
-      throw error
-    })
-    const [found] = results
-    const claim = found?.kind === 'range' ? found.entries[0] : undefined
-    if (!succeeded && claim?.text() !== token) return null
-    return new Job(this.#db, entry, { key, token, end: use.end }, lease.signal)
-  }
-
-  /** An attempt without a response may be applied at any time, even after its job was given back. */
-  async #sendClaim(txn: Txn, lease: Lease): Promise<TxnResult> {
-    try {
-      return await this.#db.txn(txn)
-    } catch (error) {
-      if (isIndeterminate(error)) this.#lease.retire(lease)
-      throw error
-    }
-  }
-
-  /** A claim that no Job stands for would hide its job for as long as the lease is renewed. */
-  async #withdraw(
-    claiming: Promise<TxnResult>,
-    key: Uint8Array,
-    token: string,
-    { signal }: Lease,
-  ): Promise<void> {
-    if (!(await claiming.then(() => true, isIndeterminate))) return
-    const txn = { compares: [compare.value({ key }, '=', token)], success: [op.delete(key)] }
-    await untilApplied(this.#db, txn, signal)
+  /** Many candidates make a bid expensive, and only help if rivals take the first ones. */
+  #adapt(place: number): void {
+    this.#width = place === 0 ? Math.max(this.#width - 1, CANDIDATES_MIN) : CANDIDATES_MAX
   }
 }
 
-/** Sends a transaction that is safe to repeat until it is answered or the client is closed. Rejects if the signal is aborted. */
-async function untilApplied(db: Keyspace, txn: Txn, signal: AbortSignal): Promise<void> {
-  const { clock } = db
-  for (let failures = 1; ; failures++) {
-    if (await db.txn(txn, { signal }).then(() => true, isClosedError)) return
-    await sleep(clock, backoffMs(RETRY_DEFAULT, failures, clock.random()), signal)
-  }
+async function withdraw(bid: Bid, placing: Promise<number>): Promise<void> {
+  if (await placing.then(place => place >= 0, isIndeterminate)) await bid.withdraw()
 }
 
 const idOf = (key: Uint8Array, folder: Uint8Array): string => toKeyString(key.subarray(folder.length))
-
-const isIndeterminate = (error: unknown): boolean => error instanceof KvorumError && error.indeterminate
-
-/** The key that hides a job, and its random value. Unlike a revision, the value does not repeat after a restore. */
-interface Claim {
-  readonly key: Uint8Array
-  readonly token: string
-  /** The claim no longer needs its lease. */
-  readonly end: () => void
-}
-
-/** A job that this client has taken. No other worker can take it until it is released or its lease is lost. */
-export class Job {
-  readonly value: Uint8Array
-  /** Aborted when the job's lease is lost, or its queue or client is closed. Another worker may then take the job. */
-  readonly signal: AbortSignal
-  readonly #db: Keyspace
-  readonly #key: Uint8Array
-  readonly #claim: Claim
-
-  /** @internal */
-  constructor(db: Keyspace, entry: Entry, claim: Claim, signal: AbortSignal) {
-    this.value = entry.value
-    this.signal = signal
-    this.#db = db
-    this.#key = entry.key
-    this.#claim = claim
-  }
-
-  /** The value as UTF-8. */
-  text(): string {
-    return fromUtf8(this.value)
-  }
-
-  /**
-   * Removes the finished job from the queue. Rejects with ERR_KV_LOCK_LOST if the job is still queued but this worker
-   * no longer holds it.
-   */
-  async done(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    const txn = {
-      compares: [this.#isOurs],
-      success: [op.delete(this.#key), op.delete(this.#claim.key)],
-      failure: [op.get(this.#key)],
-    }
-    const { succeeded, results } = await untilKnown(this.#db, txn, options.signal)
-    this.#claim.end()
-    const [left] = results
-    if (succeeded || left?.kind !== 'range' || left.entries.length === 0) return
-    throw new KvorumError('ERR_KV_LOCK_LOST', 'this worker no longer holds the job, so it stays in the queue')
-  }
-
-  /**
-   * Returns the job to the queue. Has no effect if it is already done. If it rejects, the client keeps trying in the
-   * background.
-   */
-  async release(): Promise<void> {
-    const txn = { compares: [this.#isOurs], success: [op.delete(this.#claim.key)] }
-    this.#claim.end()
-    try {
-      await untilKnown(this.#db, txn, undefined)
-    } catch (error) {
-      // Other jobs may keep the lease alive, and then the claim would never expire.
-      untilApplied(this.#db, txn, this.signal).catch(() => undefined)
-      throw error
-    }
-  }
-
-  get #isOurs(): Comparison {
-    return compare.value({ key: this.#claim.key }, '=', this.#claim.token)
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release()
-  }
-}

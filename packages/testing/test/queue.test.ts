@@ -1,0 +1,184 @@
+import t, { type Test } from 'tap'
+import { KvorumError, type Job, type KvorumClient, type Txn, type TxnResult } from '@kvorum/client'
+import { simulate } from '@kvorum/testing'
+
+/** How workers claim jobs. */
+
+const ONE_NODE = { seed: 1, nodes: 1 }
+const LOST = new KvorumError('ERR_KV_UNAVAILABLE', 'connection dropped', { outcome: 'unknown' })
+const UNSENT = new KvorumError('ERR_KV_NOT_CONNECTED', 'no connection')
+
+const each = <Value>(count: number, make: (at: number) => Value): Value[] =>
+  Array.from({ length: count }, (_, at) => make(at))
+const claimsIn = async (db: KvorumClient): Promise<number> =>
+  (await db.range({ prefix: 'q/taken/' })).entries.filter(({ value }) => value.length > 0).length
+
+async function fill(db: KvorumClient, count: number): Promise<void> {
+  for (let at = 0; at < count; at++) await db.queue('q').add(`${at}`)
+}
+
+type Send = () => Promise<TxnResult>
+
+/** The client's next transactions go through these functions, one each. */
+function intercept(t: Test, db: KvorumClient, ...steps: ((send: Send) => Promise<TxnResult>)[]): void {
+  for (const name of ['txn', 'txnWithoutSession'] as const) {
+    const original: (txn: Txn) => Promise<TxnResult> = db[name].bind(db)
+    t.capture(db, name, (txn: Txn) => (steps.shift() ?? (send => send()))(() => original(txn)))
+  }
+}
+
+const loseResponse = async (send: Send): Promise<never> => (await send(), Promise.reject(LOST))
+const refuse = (): Promise<never> => Promise.reject(UNSENT)
+
+t.test('a take that is aborted while it claims a job gives the job back', async t => {
+  await simulate(ONE_NODE, async ({ db, connect }) => {
+    await fill(db, 1)
+    const enough = new AbortController()
+    intercept(t, db, async send => {
+      const result = await send()
+      enough.abort(new Error('enough'))
+      return result
+    })
+    await t.rejects(db.queue('q', { ttl: 600 }).take({ signal: enough.signal }), { message: 'enough' })
+    t.equal((await connect().queue('q').take()).text(), '0')
+  })
+})
+
+t.test('after a lost response a worker finds the job that it has claimed, and claims no other', async t => {
+  await simulate(ONE_NODE, async ({ db, connect }) => {
+    await fill(db, 3)
+    const rival = connect().queue('q')
+    intercept(t, db, async send => (await rival.take(), loseResponse(send)), loseResponse)
+    t.equal((await db.queue('q').take()).text(), '1')
+    t.equal(await claimsIn(db), 2)
+  })
+})
+
+t.test('a claim that arrives after its worker has moved on has no effect', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    await fill(db, 2)
+    const late: Send[] = []
+    intercept(t, db, send => (late.push(send), Promise.reject(LOST)))
+    t.equal((await db.queue('q').take()).text(), '0')
+    await late[0]!()
+    t.equal(await claimsIn(db), 1)
+  })
+})
+
+t.test(
+  'a take that fails after a lost response gives the job back once the server can be reached',
+  async t => {
+    await simulate(ONE_NODE, async ({ db, clock }) => {
+      await fill(db, 2)
+      const queue = db.queue('q', { ttl: 600 })
+      await queue.take()
+      intercept(t, db, loseResponse, refuse, refuse, refuse)
+      await t.rejects(queue.take(), { code: 'ERR_KV_NOT_CONNECTED' })
+      await clock.sleep(10_000)
+      t.equal(await claimsIn(db), 1)
+    })
+  },
+)
+
+t.test('the lease of a claim that may arrive late is not used again', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    await fill(db, 2)
+    intercept(t, db, loseResponse)
+    const queue = db.queue('q')
+    const jobs = [await queue.take(), await queue.take()]
+    t.not(jobs[0]!.signal, jobs[1]!.signal)
+    await queue.close()
+    t.ok(jobs.every(({ signal }) => signal.aborted))
+    t.equal(await db.count({ prefix: 'q/taken/' }), 0)
+  })
+})
+
+t.test('a job that is deleted as it is claimed leaves no claim behind', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    await fill(db, 2)
+    const oldest = { sortBy: 'create', order: 'ascending', limit: 1 } as const
+    const [first] = (await db.range({ prefix: 'q/jobs/' }, oldest)).entries
+    intercept(t, db, async send => {
+      const result = await send()
+      await db.delete(first!.key)
+      return result
+    })
+    t.equal((await db.queue('q').take()).text(), '1')
+    await clock.sleep(1_000)
+    t.equal(await claimsIn(db), 1)
+  })
+})
+
+t.test('a job leaves alone the claim of another worker, as after a restore', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    await fill(db, 1)
+    const job = await db.queue('q').take()
+    const [claim] = (await db.range({ prefix: 'q/taken/' })).entries
+    await db.put(claim!.key, 'of another worker')
+    await job.release()
+    t.equal((await db.get(claim!.key))?.text(), 'of another worker')
+    await t.rejects(job.done(), { code: 'ERR_KV_LOCK_LOST' })
+  })
+})
+
+t.test('a take gets a job that was released before it, whatever earlier takes have found', async t => {
+  await simulate(ONE_NODE, async ({ db, connect }) => {
+    await fill(db, 5)
+    const held = await connect().queue('q').take()
+    const queue = db.queue('q')
+    t.equal((await queue.take()).text(), '1')
+    await held.release()
+    t.equal((await queue.take()).text(), '0')
+  })
+})
+
+t.test('the widest claim is not nested too deeply, even under a lock', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    await fill(db, 80)
+    const fenced = db.fenced(await db.lock('l'))
+    const jobs = await Promise.all(each(40, () => fenced.queue('q').take()))
+    t.equal(new Set(jobs.map(job => job.text())).size, 40)
+  })
+})
+
+for (const [seed, exactlyOnce] of each(4, at => [at + 1, at % 2 === 0] as const))
+  t.test(`with lost messages every job is done, by one worker at a time (seed ${seed})`, async t => {
+    await simulate({ seed }, async ({ db, connect, clock, faults }) => {
+      const count = 150
+      await fill(db, count)
+      const holders = new Map<string, Job>()
+      const shared: string[] = []
+      const over = new AbortController()
+      const finish = async (job: Job): Promise<void> => {
+        if (holders.get(job.text())?.signal.aborted === false) shared.push(job.text())
+        holders.set(job.text(), job)
+        await clock.sleep(20 * clock.random())
+        holders.delete(job.text())
+        await (clock.random() < 0.2 ? job.release() : job.done().catch(() => job.release()))
+      }
+      faults.lossChance = 0.02
+      const workers = each(4, () => connect({ exactlyOnce }).queue('q')).flatMap(queue =>
+        each(3, async () => {
+          while (!over.signal.aborted)
+            await queue
+              .take({ signal: over.signal })
+              .then(finish)
+              .catch(() => clock.sleep(50))
+        }),
+      )
+      const until = clock.now() + 120_000
+      while (
+        clock.now() < until &&
+        (await db
+          .queue('q')
+          .size()
+          .catch(() => count)) > 0
+      )
+        await clock.sleep(200)
+      faults.lossChance = 0
+      over.abort()
+      await Promise.all(workers)
+      t.equal(await db.queue('q').size(), 0)
+      t.same(shared, [])
+    })
+  })
