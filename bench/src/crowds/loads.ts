@@ -90,6 +90,13 @@ const sharedQueue: Load = async crowd => {
 const fillingQueue: Load = crowd =>
   Promise.resolve(at => Promise.all([work(crowd, at), at === 0 ? addJobs(crowd) : undefined]))
 
+const counter: Load = ({ client }) =>
+  Promise.resolve(at =>
+    client(at).transact(async tx => {
+      tx.put('counter', `${Number((await tx.get('counter'))?.text() ?? 0) + 1}`)
+    }, patiently()),
+  )
+
 export const LOADS: readonly (readonly [name: string, size: number, load: Load])[] = [
   ['connections', 3_000, connections],
   ['logins', 1_000, logins],
@@ -97,6 +104,7 @@ export const LOADS: readonly (readonly [name: string, size: number, load: Load])
   ['lock recipe', 2_000, lockRecipe],
   ['Go mutex', 2_000, mutex],
   ['mutex joins', 2_000, mutexJoins],
+  ['counter', 1_000, counter],
   ['full queue', 100, fullQueue],
   ['shared queue', 100, sharedQueue],
   ['filling queue', 100, fillingQueue],

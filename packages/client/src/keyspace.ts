@@ -32,6 +32,7 @@ import { campaign, leaderOf, leadersOf, type Leadership } from './recipes/electi
 import { takeLock, takeSemaphore, type Lock, type LockOptions } from './recipes/lock.js'
 import { ChangeStream, type ChangeStreamOptions } from './recipes/changeStream.js'
 import { Queue, type QueueOptions } from './recipes/queue.js'
+import { RetryLines } from './recipes/retryLines.js'
 import { instancesOf, type Instance } from './recipes/instances.js'
 import { register, type RegisterOptions, type Registration } from './recipes/service.js'
 import { transact, type Transaction } from './recipes/transact.js'
@@ -60,6 +61,7 @@ export interface LeaseTimes {
 export class Keyspace {
   readonly #channel: Channel
   readonly #keepAlive: KeepAlive
+  #retryLines: RetryLines | null = null
 
   /** @internal */
   constructor(channel: Channel, keepAlive: KeepAlive) {
@@ -275,7 +277,7 @@ export class Keyspace {
    * `timeoutMs` applies to each request; use `signal` to limit the total time.
    */
   transact<Result>(work: (tx: Transaction) => Promise<Result>, options: CallOptions = {}): Promise<Result> {
-    return transact(this, work, options)
+    return transact(this, (this.#retryLines ??= new RetryLines()), work, options)
   }
 
   /**

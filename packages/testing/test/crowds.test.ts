@@ -1,5 +1,5 @@
 import t from 'tap'
-import { op, type Entry, type Job, type Queue } from '@kvorum/client'
+import { op, type Entry, type Job, type Queue, type Transaction } from '@kvorum/client'
 import { simulate } from '@kvorum/testing'
 
 /** Many users of one recipe at the same time. */
@@ -107,6 +107,52 @@ t.test('in an outage, takes do not fail one after the other', async t => {
     const begun = clock.now()
     await Promise.all(each(20, () => t.rejects(queue.take())))
     t.ok(clock.now() - begun < 30_000)
+  })
+})
+
+const increment = async (tx: Transaction, key = 'n'): Promise<number> => {
+  const next = Number((await tx.get(key))?.text() ?? 0) + 1
+  tx.put(key, `${next}`)
+  return next
+}
+
+t.test('transactions of one client that change the same key retry in turn', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    let runs = 0
+    const count = async (at: number): Promise<number> =>
+      db.transact(async tx => (runs++, await increment(tx, `own/${at}`), increment(tx)))
+    t.equal(new Set(await Promise.all(each(100, count))).size, 100)
+    t.ok(runs < 210, `${runs} runs`)
+  })
+})
+
+t.test('a retry that hangs holds up the others for a second at most, and they can be aborted', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    /** Its first run meets a conflict. */
+    const retried = (retry: () => unknown, options = {}): Promise<number> => {
+      let runs = 0
+      return db.transact(async tx => {
+        const next = await increment(tx)
+        await (++runs === 1 ? db.put('n', '0') : retry())
+        return next
+      }, options)
+    }
+    const started: string[] = []
+    const hanging = retried(() => started.push('hanging') > 1 || clock.sleep(60_000))
+    await clock.sleep(100)
+    const enough = new AbortController()
+    const aborted = retried(() => started.push('aborted'), { signal: enough.signal })
+    await clock.sleep(100)
+    const others = each(20, () => retried(() => started.push('other')))
+    await clock.sleep(500)
+    enough.abort(new Error('enough'))
+    await t.rejects(aborted, { message: 'enough' })
+    await clock.sleep(100)
+    t.same(started, ['hanging'])
+    const begun = clock.now()
+    await Promise.all(others)
+    t.ok(clock.now() - begun < 1_000)
+    t.equal(await hanging, 21)
   })
 })
 

@@ -5,10 +5,12 @@ import { Entry } from '../entry.js'
 import { invalid, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
+import { unlessAborted } from '../linkedSignal.js'
 import { checkNames } from '../optionNames.js'
 import type { RangeResult } from '../operations.js'
 import type { CallOptions } from '../options.js'
 import { compare, op, type Comparison, type Operation } from '../txn.js'
+import type { RetryLines, Turn } from './retryLines.js'
 
 /**
  * The argument of a `transact` callback. Reads see the store at a single revision, plus the transaction's own writes.
@@ -97,6 +99,11 @@ export class Transaction {
     )
   }
 
+  /** The keys that it has read and will change. @internal */
+  get contended(): readonly string[] {
+    return [...this.#read.keys()].filter(name => this.#written.has(name))
+  }
+
   /** @internal */
   get operations(): readonly Operation[] {
     return [...this.#written.values()].map(({ operation }) => operation)
@@ -117,23 +124,34 @@ const PAUSES = { attemptsMax: Infinity, initialMs: 2, maxMs: 250 }
  */
 export async function transact<Result>(
   db: Keyspace,
+  lines: RetryLines,
   work: (tx: Transaction) => Promise<Result>,
   options: CallOptions,
 ): Promise<Result> {
   checkNames('call', options)
-  for (let failures = 1; ; failures++) {
-    const tx = new Transaction(db, options)
-    const result = await attempt(tx, work)
-    if (result !== null) {
-      tx.seal()
-      const { compares, operations } = tx
-      // What was only read was so at one revision.
-      if (operations.length === 0) return result.value
-      const { succeeded } = await db.txn({ compares, success: operations }, options)
-      if (succeeded) return result.value
+  let turn: Turn | null = null
+  try {
+    for (let failures = 1; ; failures++) {
+      const tx = new Transaction(db, options)
+      const result = await attempt(tx, work)
+      if (result !== null && (await commit(db, tx, options))) return result.value
+      const isNew: boolean = turn === null || turn.isOver
+      if (isNew) turn = lines.enter(tx.contended, db.clock)
+      const reached = isNew ? turn!.reached : null
+      if (reached !== null) await unlessAborted(reached, options.signal ?? undefined)
+      else await sleep(db.clock, backoffMs(PAUSES, failures, db.clock.random()), options.signal)
     }
-    await sleep(db.clock, backoffMs(PAUSES, failures, db.clock.random()), options.signal)
+  } finally {
+    turn?.end()
   }
+}
+
+/** False: something that it has read has changed. */
+async function commit(db: Keyspace, tx: Transaction, options: CallOptions): Promise<boolean> {
+  tx.seal()
+  const { compares, operations } = tx
+  // What was only read was so at one revision.
+  return operations.length === 0 || (await db.txn({ compares, success: operations }, options)).succeeded
 }
 
 /** Null: the revision that it reads has been compacted meanwhile. */
