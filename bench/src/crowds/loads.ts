@@ -60,6 +60,9 @@ const patiently = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(
 const lockRecipe: Load = ({ client }) =>
   Promise.resolve(async at => (await client(at).lock('lock', patiently())).release())
 
+const semaphore: Load = ({ client }) =>
+  Promise.resolve(async at => (await client(at).semaphore('semaphore', 20, patiently())).release())
+
 async function addJobs({ client, size }: Crowd): Promise<void> {
   const queue = client(0).queue('queue')
   for (let job = 0; job < size * JOBS_EACH; job++) await queue.add(`job ${job}`)
@@ -102,6 +105,7 @@ export const LOADS: readonly (readonly [name: string, size: number, load: Load])
   ['logins', 1_000, logins],
   ['lock service', 2_000, lockService],
   ['lock recipe', 2_000, lockRecipe],
+  ['semaphore', 1_000, semaphore],
   ['Go mutex', 2_000, mutex],
   ['mutex joins', 2_000, mutexJoins],
   ['counter', 1_000, counter],

@@ -110,6 +110,48 @@ t.test('in an outage, takes do not fail one after the other', async t => {
   })
 })
 
+t.test('a long line for a semaphore fills all its places and no more, with few reads', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const ranges = t.capture(db, 'range', db.range.bind(db))
+    const watches = t.capture(db, 'watchAfterRead', db.watchAfterRead.bind(db))
+    const holders = { now: 0, most: 0 }
+    const hold = async (at: number): Promise<void> => {
+      const place = await db.semaphore('s', 10)
+      holders.most = Math.max(holders.most, ++holders.now)
+      await clock.sleep(at % 25 === 0 ? 3_000 : 200 * clock.random())
+      holders.now--
+      await place.release()
+    }
+    await Promise.all(each(100, hold))
+    t.equal(holders.most, 10)
+    const { length } = ranges()
+    t.ok(length < 100 * 4, `${length} reads`)
+    t.ok(watches().length < 10, 'the waiters share a watch')
+  })
+})
+
+t.test(
+  'waiters for a semaphore outlast the one that began their watch, and end with their client',
+  async t => {
+    await simulate(ONE_NODE, async ({ db, connect, clock }) => {
+      const other = connect()
+      const [held] = [await other.semaphore('s', 2), await other.semaphore('s', 2)]
+      const enough = new AbortController()
+      const aborted = t.rejects(db.semaphore('s', 2, { signal: enough.signal }), { message: 'enough' })
+      await clock.sleep(100)
+      const next = db.semaphore('s', 2)
+      await clock.sleep(100)
+      const closed = each(2, () => t.rejects(db.semaphore('s', 2), { code: 'ERR_KV_CLOSED' }))
+      enough.abort(new Error('enough'))
+      await aborted
+      await held.release()
+      await next
+      await db.close()
+      await Promise.all(closed)
+    })
+  },
+)
+
 const increment = async (tx: Transaction, key = 'n'): Promise<number> => {
   const next = Number((await tx.get(key))?.text() ?? 0) + 1
   tx.put(key, `${next}`)

@@ -1,4 +1,4 @@
-import { EMPTY, toKeyString } from '@kvorum/model'
+import { EMPTY } from '@kvorum/model'
 import type { Entry } from '../entry.js'
 import { invalid, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
@@ -6,8 +6,8 @@ import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
-import type { WatchEvent } from '../watch.js'
 import { nextChange } from './changes.js'
+import { untilFewer } from './departures.js'
 import { confirmPlace, folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
 
 export type LockOptions = PlaceOptions
@@ -94,6 +94,8 @@ export function inTurn(
 ): Promise<Place> {
   checkNames('lock', options)
   const value = bytesOf('the value of a lock', options.value ?? EMPTY)
+  // Its own key, and enough of those ahead that it need not read the line again whenever one of them goes.
+  const limit = Math.min(2 * places, Number.MAX_SAFE_INTEGER)
   return takePlace(db, folder, value, options, async (place, signal) => {
     for (let keysOnly = true; ;) {
       const line = await db.range(
@@ -102,7 +104,7 @@ export function inTurn(
           maxCreateRevision: place.revision,
           sortBy: 'create',
           order: 'descending',
-          limit: Math.min(places + 1, Number.MAX_SAFE_INTEGER),
+          limit,
           keysOnly,
           signal,
         },
@@ -117,11 +119,9 @@ export function inTurn(
         continue
       }
       if (before.length < places) return
-      // These alone fill all places. Until one of them goes, there is no use in reading the line again.
-      const ahead = new Set(before.map(({ key }) => toKeyString(key)))
-      const isAhead = ({ entry }: WatchEvent): boolean => ahead.has(toKeyString(entry.key))
-      const keys = places === 1 ? before[0]! : { prefix: folder }
-      await nextChange(db, keys, line.revision + 1, signal, 'delete', events => events.some(isAhead))
+      const from = line.revision + 1
+      if (places === 1) await nextChange(db, before[0]!, from, signal, 'delete')
+      else await untilFewer(db, folder, { keys: before.map(({ key }) => key), from }, places, signal)
     }
   })
 }
