@@ -24,7 +24,7 @@ const FLAGS = [
 
 const MAY_GROW: readonly RegExp[] = [
   // These have limits that three rounds do not reach.
-  /#events\b|#times\b|#sample\b|#cache\.#ranges|accounted\.runs|cache\.entries|recent\.list|demand\.keys|leases\.heap|stamping\.ending|serviceUrlCache/,
+  /#events\b|#times\b|#sample\b|#cache\.#ranges|accounted\.runs|cache\.entries|recent\.list|demand\.keys|leases\.heap|stamping\.ending|leasedWrites\.seen|serviceUrlCache/,
   // The log keeps the term and vote of every merged shard, and a shard keeps the transactions that a split divided.
   /#log\.groups|transactions\.ended/,
 ]
