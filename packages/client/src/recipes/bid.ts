@@ -7,7 +7,7 @@ import type { Lease } from '../lease.js'
 import { compare, op, type OperationResult, type Txn } from '../txn.js'
 import { untilKnown } from './place.js'
 
-/** Each counts as two operations, and nests the transaction one level deeper. So do its fence and `fenced`; servers allow 16. */
+/** Each counts as two operations and one level of nesting. The fence and `fenced` add a level each; servers allow 16 levels. */
 export const CANDIDATES_MAX = 14
 
 /** A job that was free a moment ago. */
