@@ -110,6 +110,35 @@ t.test('in an outage, takes do not fail one after the other', async t => {
   })
 })
 
+t.test('in a long line for a lock, only the first waiters of a client read and watch', async t => {
+  await simulate(ONE_NODE, async ({ db, clock, connect }) => {
+    const other = connect()
+    const first = await other.lock('l')
+    const reads = t.capture(db, 'range', db.range.bind(db))
+    const controllers = each(40, () => new AbortController())
+    const held: number[] = []
+    const takes = controllers.map(async ({ signal }, at) => {
+      await clock.sleep(50 * at)
+      await using lock = await (at % 4 === 0 ? other : db).lock('l', { signal })
+      held.push(lock.revision)
+    })
+    const ended = Promise.allSettled(takes)
+    await clock.sleep(3_000)
+    t.equal(reads().length, 4)
+    // All that are watching, and one that is not.
+    for (const at of [1, 2, 3, 5, 30]) controllers[at]!.abort(new Error('enough'))
+    await db.delete((await db.range({ prefix: 'l/' }, { sortBy: 'create' })).entries.at(-2)!.key)
+    await first.release()
+    const failures = (await ended).flatMap(end => (end.status === 'rejected' ? [String(end.reason)] : []))
+    t.match(failures, [...each(5, () => /enough/), /deleted by somebody else/])
+    t.equal(held.length, 34)
+    t.same(
+      held,
+      held.toSorted((a, b) => a - b),
+    )
+  })
+})
+
 t.test('a long line for a semaphore fills all its places and no more, with few reads', async t => {
   await simulate(ONE_NODE, async ({ db, clock }) => {
     const ranges = t.capture(db, 'range', db.range.bind(db))

@@ -267,7 +267,7 @@ t.test('a semaphore that is released is read again only by the first few who wai
     await holders[0]!.release()
     await clock.sleep(100)
     t.equal(holders.length, 3)
-    t.equal(ranges().length, 1, 'by the one whose turn it is')
+    t.equal(ranges().length, 2, 'by the one whose turn it is, and by one that moves up to the front')
     giveUp.abort()
     for (let released = 1; released <= 10; released++) {
       await holders[released]!.release()

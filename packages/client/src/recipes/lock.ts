@@ -8,6 +8,7 @@ import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
 import { nextChange } from './changes.js'
 import { untilFewer } from './departures.js'
+import { nearTheFront } from './localLine.js'
 import { confirmPlace, folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
 
 export type LockOptions = PlaceOptions
@@ -94,34 +95,46 @@ export function inTurn(
 ): Promise<Place> {
   checkNames('lock', options)
   const value = bytesOf('the value of a lock', options.value ?? EMPTY)
+  return takePlace(db, folder, value, options, (place, signal) =>
+    nearTheFront(db, { folder, places, revision: place.revision }, signal, () =>
+      untilTurn(db, folder, place, places, signal),
+    ),
+  )
+}
+
+async function untilTurn(
+  db: Keyspace,
+  folder: Uint8Array,
+  place: Place,
+  places: number,
+  signal: AbortSignal,
+): Promise<void> {
   // Its own key, and enough of those ahead that it need not read the line again whenever one of them goes.
   const limit = Math.min(2 * places, Number.MAX_SAFE_INTEGER)
-  return takePlace(db, folder, value, options, async (place, signal) => {
-    for (let keysOnly = true; ;) {
-      const line = await db.range(
-        { prefix: folder },
-        {
-          maxCreateRevision: place.revision,
-          sortBy: 'create',
-          order: 'descending',
-          limit,
-          keysOnly,
-          signal,
-        },
-      )
-      const [own = null, ...before] = line.entries
-      confirmPlace(place, own)
-      const stray = before.find(({ lease }) => lease === 0n)
-      if (stray !== undefined) {
-        if (!keysOnly) throw notInLine(stray)
-        // A server may leave the leases out of a list of keys only.
-        keysOnly = false
-        continue
-      }
-      if (before.length < places) return
-      const from = line.revision + 1
-      if (places === 1) await nextChange(db, before[0]!, from, signal, 'delete')
-      else await untilFewer(db, folder, { keys: before.map(({ key }) => key), from }, places, signal)
+  for (let keysOnly = true; ;) {
+    const line = await db.range(
+      { prefix: folder },
+      {
+        maxCreateRevision: place.revision,
+        sortBy: 'create',
+        order: 'descending',
+        limit,
+        keysOnly,
+        signal,
+      },
+    )
+    const [own = null, ...before] = line.entries
+    confirmPlace(place, own)
+    const stray = before.find(({ lease }) => lease === 0n)
+    if (stray !== undefined) {
+      if (!keysOnly) throw notInLine(stray)
+      // A server may leave the leases out of a list of keys only.
+      keysOnly = false
+      continue
     }
-  })
+    if (before.length < places) return
+    const from = line.revision + 1
+    if (places === 1) await nextChange(db, before[0]!, from, signal, 'delete')
+    else await untilFewer(db, folder, { keys: before.map(({ key }) => key), from }, places, signal)
+  }
 }
