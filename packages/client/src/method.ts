@@ -62,6 +62,7 @@ export const METHODS = {
     'etcdserverpb.LeaseKeepAliveRequest',
     'etcdserverpb.LeaseKeepAliveResponse',
   ),
+  renewMany: method('kvorum.v1.Pipe/Renew', 'kvorum.v1.RenewRequest', 'kvorum.v1.RenewResponse'),
   leaseTimeToLive: method(
     'etcdserverpb.Lease/LeaseTimeToLive',
     'etcdserverpb.LeaseTimeToLiveRequest',

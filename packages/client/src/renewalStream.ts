@@ -1,5 +1,6 @@
 import type { pb } from '@kvorum/protocol'
 import { isServiceError } from './classify.js'
+import { RenewalSender } from './renewalSender.js'
 import type { OpenStream } from './transport.js'
 
 type Open = OpenStream<pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse>
@@ -12,15 +13,19 @@ export class RenewalStream {
   /** Settles when another stream is needed: this one has ended, has failed, or is too slow. */
   readonly spent: Promise<void>
   readonly #open: Open
+  readonly #sender: RenewalSender
   /** When they were sent, oldest first. */
   readonly #unanswered = new Map<bigint, number[]>()
   #giveWay: () => void = () => undefined
 
   constructor(open: Open, receive: Receive) {
     this.#open = open
+    const answered = (response: pb.LeaseKeepAliveResponse): void =>
+      receive(response, this.#takeOldest(response.ID))
+    this.#sender = new RenewalSender(open, answered)
     this.spent = new Promise((resolve, reject) => {
       this.#giveWay = resolve
-      this.#read(receive).then(resolve, reject)
+      this.#read(answered).then(resolve, reject)
     })
   }
 
@@ -29,17 +34,18 @@ export class RenewalStream {
     const sent = this.#unanswered.get(id) ?? []
     if (sent.length > 0 && this.#open.avoidServer()) this.#giveWay()
     this.#unanswered.set(id, [...sent, now])
-    this.#open.stream.write({ ID: id })
+    this.#sender.send(id)
   }
 
   cancel(): void {
+    this.#sender.close()
     this.#open.stream.cancel()
   }
 
-  async #read(receive: Receive): Promise<void> {
+  async #read(answered: (response: pb.LeaseKeepAliveResponse) => void): Promise<void> {
     try {
       for await (const response of this.#open.stream as AsyncIterable<pb.LeaseKeepAliveResponse>)
-        receive(response, this.#takeOldest(response.ID))
+        answered(response)
     } catch (error) {
       throw isServiceError(error) ? this.#open.fail(error) : error
     } finally {

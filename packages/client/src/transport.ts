@@ -61,7 +61,14 @@ export interface OpenStream<Request, Response> {
   readonly renewed: (reason: string) => boolean
   /** Leaves its server out for a while, because it does not respond. False: there is no other. */
   readonly avoidServer: () => boolean
+  /** Makes a background call to its server. Null: the client does not batch calls to that server. */
+  readonly aside: Aside | null
 }
+
+export type Aside = <Request, Response>(
+  method: Method<Request, Response>,
+  request: Init<Request>,
+) => Promise<Response>
 
 /** The server of an attempt, and what the client knew and sent at that time. */
 interface Asked {
@@ -207,6 +214,7 @@ export class Transport {
         endpoint.avoid()
         return true
       },
+      aside: (this.#ways?.to(endpoint) ?? null) && ((other, request) => this.aside(endpoint, other, request)),
     }
   }
 

@@ -25,6 +25,7 @@ type Duplex = (stream: never) => void
 
 const PIPE = 'kvorum.v1.Pipe/Open'
 const SESSION = 'kvorum.v1.Sessions/Open'
+const RENEW = 'kvorum.v1.Pipe/Renew'
 const NOT_THERE = { code: status.UNIMPLEMENTED, details: 'unknown service' }
 
 /** A gRPC server with the real protocol on the wire, whose answers a test writes. */
@@ -114,7 +115,7 @@ export class FakeServer {
           this.#duplex.get(name)?.(call as never)
         }
       : (call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>) => {
-          if (name === SESSION && !this.#unary.has(name)) {
+          if ((name === SESSION || name === RENEW) && !this.#unary.has(name)) {
             done(NOT_THERE)
             return
           }

@@ -54,7 +54,7 @@ interface Heard {
   answer(answer: Init<pb.PipedAnswer>): void
 }
 
-function takePipes(server: FakeServer, callsMax = 100): Heard {
+function takePipes(server: FakeServer, callsMax = 100, methodMax = 0): Heard {
   const heard: Heard = {
     streams: [],
     calls: [],
@@ -65,7 +65,7 @@ function takePipes(server: FakeServer, callsMax = 100): Heard {
   }
   server.duplex(PIPE, stream => {
     heard.streams.push(stream)
-    stream.write({ calls_max: callsMax })
+    stream.write({ calls_max: callsMax, method_max: methodMax })
     stream.on('data', ({ calls, canceled }: pb.PipeRequest) => {
       heard.messages++
       heard.calls.push(...calls)
@@ -280,14 +280,18 @@ const ALONE = 7
 const burst = (db: KvorumClient): Promise<unknown> =>
   Promise.all(Array.from({ length: BURST }, () => db.put('k', 'v', { timeoutMs: 60_000 })))
 
-t.test('a burst waits for the stream that it opens', async t => {
-  // Without its timer, the wait lasts until the server responds, however slow the machine is.
+/** Without its timer, the wait for a stream lasts until the server responds, however slow the machine is. */
+function waitForStreams(t: Test): void {
   const { restore } = t.capture(timers, 'setTimeout', () => undefined)
   syncBuiltinESMExports()
   t.teardown(() => {
     restore()
     syncBuiltinESMExports()
   })
+}
+
+t.test('a burst waits for the stream that it opens', async t => {
+  waitForStreams(t)
   const server = await FakeServer.start(t)
   const heard = takePipes(server, BURST)
   server.unary(PUT, () => ({ header }))
@@ -297,6 +301,43 @@ t.test('a burst waits for the stream that it opens', async t => {
   heard.streams[0]!.write({ answers: heard.calls.map(({ number }) => ({ number, response: putResponse })) })
   await done
 })
+
+t.test('a burst opens a new stream while the server has not yet ended an idle one', async t => {
+  waitForStreams(t)
+  const server = await FakeServer.start(t)
+  const streams = { idle: 0 }
+  server.unary(PUT, () => ({ header }))
+  server.duplex(PIPE, stream => {
+    stream.write({ calls_max: BURST })
+    stream.on('data', ({ calls }: pb.PipeRequest) =>
+      stream.write({ answers: calls.map(({ number }) => ({ number, response: putResponse })) }),
+    )
+    stream.on('end', () => streams.idle++)
+  })
+  const db = await clientOf(t, [server])
+  await burst(db)
+  await until(() => streams.idle === 1, 'the client ends its side')
+  await burst(db)
+  t.equal(server.count(PUT), 2 * ALONE)
+})
+
+for (const [methodMax, what, piped] of [
+  [pb.PipedMethod.LEASE_REVOKE, 'use the stream of a server that takes them', BURST - ALONE],
+  [0, 'go by themselves to an older server', 0],
+] as const)
+  t.test(`lease calls ${what}`, async t => {
+    waitForStreams(t)
+    const server = await FakeServer.start(t)
+    const heard = takePipes(server, BURST, methodMax)
+    const [GRANT, REVOKE] = ['etcdserverpb.Lease/LeaseGrant', 'etcdserverpb.Lease/LeaseRevoke'] as const
+    for (const name of [GRANT, REVOKE]) server.unary(name, () => 'silence')
+    const db = await clientOf(t, [server])
+    for (let at = 0; at < BURST; at++)
+      (at % 2 === 0 ? db.lease(9) : db.revokeLease(1n)).catch(() => undefined)
+    const alone = (): number => server.count(GRANT) + server.count(REVOKE)
+    await until(() => heard.calls.length + alone() === BURST, 'all are there')
+    t.equal(heard.calls.length, piped)
+  })
 
 for (const [what, reply] of [
   ['refuses the stream', stream => stream.emit('error', { code: status.UNIMPLEMENTED, details: 'unknown' })],

@@ -358,6 +358,8 @@ export const LIMITS = {
   threadWindowBytes: 128 * 1024,
   /** Requests of one keep-alive stream under way at a time; beyond it the stream is not read. */
   streamRequestsMax: 128,
+  /** Leases that one call renews. Each is a request to the node, but the call is admitted as one. */
+  renewalsPerCallMax: 128,
   /** Answers to calls that came in one stream, while the client does not read them; those beyond it are lost. */
   pipedAnswersBytesMax: 256 * MiB,
   /** From so many of them on, no more calls are read from the stream. */

@@ -190,7 +190,7 @@ function pipedField(input: WireReader, end: number): pb.PipedField | null {
 
 function pipeResponse(input: WireReader, end: number): pb.PipeResponse | null {
   const answers = onlyList(input, end, pipedAnswer)
-  return answers === null ? null : { answers, calls_max: 0, closing: false }
+  return answers === null ? null : { answers, calls_max: 0, closing: false, method_max: 0 }
 }
 
 function pipedAnswer(input: WireReader, end: number): pb.PipedAnswer | null {

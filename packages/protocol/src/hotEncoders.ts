@@ -87,6 +87,7 @@ function pipeResponse(response: Init<pb.PipeResponse>): Uint8Array {
   let size = SPARE_BYTES
   for (const answer of answers) size += SPARE_BYTES + lengthOf(answer.response)
   const out = new WireWriter(size)
+  writeCount(out, 4, response.method_max)
   writeFlag(out, 3, response.closing)
   writeCount(out, 2, response.calls_max)
   for (let at = answers.length - 1; at >= 0; at--) pipedAnswer(out, answers[at]!)

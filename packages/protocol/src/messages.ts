@@ -51,7 +51,15 @@ export const HealthCheckResponseServingStatus = {
 } as const
 
 /** kvorum.v1.PipedMethod; open: other numbers can arrive. */
-export const PipedMethod = { NO_METHOD: 0, RANGE: 1, PUT: 2, DELETE_RANGE: 3, TXN: 4 } as const
+export const PipedMethod = {
+  NO_METHOD: 0,
+  RANGE: 1,
+  PUT: 2,
+  DELETE_RANGE: 3,
+  TXN: 4,
+  LEASE_GRANT: 5,
+  LEASE_REVOKE: 6,
+} as const
 
 /** kvorum.v1.ShardState; open: other numbers can arrive. */
 export const ShardState = { STEADY: 0, SPLITTING: 1, MOVING: 2, MERGING: 3 } as const
@@ -901,6 +909,7 @@ export interface PipeResponse {
   readonly answers: readonly PipedAnswer[]
   readonly calls_max: number
   readonly closing: boolean
+  readonly method_max: number
 }
 
 export interface PipedAnswer {
@@ -910,6 +919,14 @@ export interface PipedAnswer {
   readonly code: number
   readonly details: string
   readonly outcome: string
+}
+
+export interface RenewRequest {
+  readonly leases: readonly LeaseKeepAliveRequest[]
+}
+
+export interface RenewResponse {
+  readonly leases: readonly LeaseKeepAliveResponse[]
 }
 
 export type ClusterReportRequest = Readonly<Record<never, never>>
@@ -1202,6 +1219,8 @@ export interface Messages {
   'kvorum.v1.PipedField': PipedField
   'kvorum.v1.PipeResponse': PipeResponse
   'kvorum.v1.PipedAnswer': PipedAnswer
+  'kvorum.v1.RenewRequest': RenewRequest
+  'kvorum.v1.RenewResponse': RenewResponse
   'kvorum.v1.ClusterReportRequest': ClusterReportRequest
   'kvorum.v1.ClusterReportResponse': ClusterReportResponse
   'kvorum.v1.ClusterEventsRequest': ClusterEventsRequest
@@ -1429,6 +1448,7 @@ export interface Rpcs {
   }
   'kvorum.v1.Past/Fetch': { request: 'kvorum.v1.FetchRequest'; response: 'kvorum.v1.FetchResponse' }
   'kvorum.v1.Pipe/Open': { request: 'kvorum.v1.PipeRequest'; response: 'kvorum.v1.PipeResponse' }
+  'kvorum.v1.Pipe/Renew': { request: 'kvorum.v1.RenewRequest'; response: 'kvorum.v1.RenewResponse' }
   'kvorum.v1.Report/Cluster': {
     request: 'kvorum.v1.ClusterReportRequest'
     response: 'kvorum.v1.ClusterReportResponse'

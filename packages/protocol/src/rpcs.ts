@@ -85,6 +85,7 @@ const GATEWAY: Readonly<Record<RpcName, readonly string[]>> = {
   'kvorum.v1.Past/RevisionAt': ['/kvorum/v1/past/revisionat'],
   'kvorum.v1.Past/Fetch': [],
   'kvorum.v1.Pipe/Open': [],
+  'kvorum.v1.Pipe/Renew': [],
   'kvorum.v1.Report/Cluster': ['/kvorum/v1/report/cluster'],
   'kvorum.v1.Report/Events': ['/kvorum/v1/report/events'],
   'kvorum.v1.Sessions/Open': ['/kvorum/v1/session/open'],

@@ -233,6 +233,7 @@ t.test('paths of the gateway', async t => {
       'grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo',
       'kvorum.v1.Past/Fetch',
       'kvorum.v1.Pipe/Open',
+      'kvorum.v1.Pipe/Renew',
     ],
     'only these have none',
   )

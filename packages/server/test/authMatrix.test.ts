@@ -80,6 +80,7 @@ const ROWS: { readonly [Name in RpcName]: Row } = {
   'kvorum.v1.Past/RevisionAt': [{ time: 1 }, USERS],
   'kvorum.v1.Past/Fetch': [{}, ROOT],
   'kvorum.v1.Pipe/Open': [{}, ANYBODY],
+  'kvorum.v1.Pipe/Renew': [{ leases: [{ ID: 77n }] }, USERS],
   'kvorum.v1.Sessions/Open': [{ lease: 77n }, USERS],
   'kvorum.v1.Report/Cluster': [{}, ROOT],
   'kvorum.v1.Report/Events': [{}, ROOT],

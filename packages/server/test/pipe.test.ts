@@ -12,7 +12,8 @@ import { signIn, withUsers } from './users.js'
 t.setTimeout(300_000)
 
 const PIPE = 'kvorum.v1.Pipe/Open'
-const { RANGE, PUT, TXN } = pb.PipedMethod
+const RENEW = 'kvorum.v1.Pipe/Renew'
+const { RANGE, PUT, TXN, LEASE_GRANT, LEASE_REVOKE } = pb.PipedMethod
 const key = bytes('k')
 
 const encoded = <Name extends MessageName>(
@@ -69,6 +70,33 @@ t.test('calls of one message are answered each by itself', t =>
     pipe.call.end()
     await until(() => pipe.ended() !== null, 'the end')
     t.match(pipe.ended(), { code: 0 })
+  }),
+)
+
+t.test('leases are granted and revoked in the stream, and renewed many at a time', t =>
+  withServer(t, async caller => {
+    const pipe = await opened(caller)
+    t.equal(pipe.got[0]!.method_max, LEASE_REVOKE)
+    const grant = encoded('etcdserverpb.LeaseGrantRequest', { TTL: 600 })
+    pipe.send({ calls: [1, 2].map(number => ({ number, method: LEASE_GRANT, request: grant })) })
+    const idOf = async (number: number): Promise<bigint> =>
+      codec('etcdserverpb.LeaseGrantResponse').decode((await answerTo(pipe, number)).response).ID
+    const [revoked, kept] = [await idOf(1), await idOf(2)]
+    const revoke = encoded('etcdserverpb.LeaseRevokeRequest', { ID: revoked })
+    pipe.send({ calls: [{ number: 3, method: LEASE_REVOKE, request: revoke }] })
+    t.equal((await answerTo(pipe, 3)).code, 0)
+    const { leases } = await caller.call(RENEW, { leases: [{ ID: revoked }, { ID: kept }] })
+    t.same(
+      leases.map(({ ID, TTL }) => [ID, TTL]),
+      [
+        [revoked, 0],
+        [kept, 600],
+      ],
+    )
+    const many = (length: number) => ({ leases: Array.from({ length }, () => ({ ID: kept })) })
+    t.equal((await caller.call(RENEW, many(LIMITS.renewalsPerCallMax))).leases.length, 128)
+    await t.rejects(caller.call(RENEW, many(LIMITS.renewalsPerCallMax + 1)), /at most 128 leases/)
+    pipe.call.end()
   }),
 )
 

@@ -6,7 +6,7 @@ import {
   type StatusObject,
 } from '@grpc/grpc-js'
 import { IdMap } from '@kvorum/model'
-import { codec, OUTCOME_HEADER, type pb } from '@kvorum/protocol'
+import { codec, OUTCOME_HEADER, pb } from '@kvorum/protocol'
 import { TIMER_MAX_MS } from '../clock.js'
 import type { GrpcCalls } from '../endpoint.js'
 import { notConnected } from '../error.js'
@@ -57,7 +57,9 @@ export class Pipe {
   #last = 0
   /** 0: the server has not said that it takes any. */
   #callsMax = 0
+  #methodMax: number = pb.PipedMethod.TXN
   #closing = false
+  #wasIdle = false
   /** Calls so far, when it was last looked whether there are any. */
   #seen = 0
 
@@ -83,6 +85,16 @@ export class Pipe {
   /** Whether another call can go this way. */
   get hasRoom(): boolean {
     return !this.#closing && this.#waiting.size < this.#callsMax && this.#outbox.hasRoom
+  }
+
+  /** Whether the client has ended it for lack of calls. The server may not have confirmed that yet. */
+  get wasIdle(): boolean {
+    return this.#wasIdle
+  }
+
+  /** The last method that the server takes. */
+  get methodMax(): number {
+    return this.#methodMax
   }
 
   /** What is returned gives the call up, which answers it. */
@@ -160,7 +172,8 @@ export class Pipe {
     this.#receive(response)
   }
 
-  #receive({ answers, calls_max, closing }: pb.PipeResponse): void {
+  #receive({ answers, calls_max, closing, method_max }: pb.PipeResponse): void {
+    if (method_max > 0) this.#methodMax = method_max
     if (calls_max > 0) this.#open(calls_max)
     this.#inbox.add(answers)
     if (closing) this.#end()
@@ -171,7 +184,8 @@ export class Pipe {
     this.greeting.end()
     const look = (): void => {
       if (this.#closing) return
-      if (this.#waiting.size === 0 && this.#seen === this.#last) return this.#end()
+      this.#wasIdle = this.#waiting.size === 0 && this.#seen === this.#last
+      if (this.#wasIdle) return this.#end()
       this.#seen = this.#last
       setTimeout(look, IDLE_MS).unref()
     }

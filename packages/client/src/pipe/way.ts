@@ -11,6 +11,8 @@ const PIPED: ReadonlyMap<string, number> = new Map([
   [METHODS.put.path, pb.PipedMethod.PUT],
   [METHODS.deleteRange.path, pb.PipedMethod.DELETE_RANGE],
   [METHODS.txn.path, pb.PipedMethod.TXN],
+  [METHODS.leaseGrant.path, pb.PipedMethod.LEASE_GRANT],
+  [METHODS.leaseRevoke.path, pb.PipedMethod.LEASE_REVOKE],
 ])
 
 /** Larger requests go by themselves: those behind them would have to wait. */
@@ -50,6 +52,7 @@ export class Way {
 
   /** Before every call: opens a stream if that pays off. Returns what the call may wait for, to use the stream. */
   prepare(path: string, request: Uint8Array, headers: Headers): Greeting | null {
+    if (this.#pipe?.wasIdle === true) this.#pipe = null
     if (this.#pipe?.greeting.isAwaited === false || methodOf(path, request, headers) === null) return null
     if (this.#pipe === null && this.#isWorthOne()) this.#openPipe(headers)
     return this.#pipe?.greeting ?? null
@@ -59,7 +62,7 @@ export class Way {
   pipeFor(path: string, request: Uint8Array, headers: Headers): { pipe: Pipe; method: number } | null {
     if (this.#pipe?.hasRoom !== true) return null
     const method = methodOf(path, request, headers)
-    return method === null ? null : { pipe: this.#pipe, method }
+    return method === null || method > this.#pipe.methodMax ? null : { pipe: this.#pipe, method }
   }
 
   #isWorthOne(): boolean {
@@ -71,7 +74,7 @@ export class Way {
 
   #openPipe(headers: Headers): void {
     const pipe = new Pipe(this.#client, headers, (status, taken) => {
-      this.#pipe = null
+      if (this.#pipe === pipe) this.#pipe = null
       this.#open.delete(pipe)
       if (!taken) this.#refused(status)
     })

@@ -100,6 +100,7 @@ export const REQUIREMENTS: { readonly [Name in RpcName]: RequirementRow<Name> } 
   'kvorum.v1.Admin/Groups': user,
   // Each call in it is looked at by itself.
   'kvorum.v1.Pipe/Open': nothing,
+  'kvorum.v1.Pipe/Renew': user,
   'kvorum.v1.Past/RevisionAt': user,
   'kvorum.v1.Past/Fetch': root,
   'kvorum.v1.Sessions/Open': user,

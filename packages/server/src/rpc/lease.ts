@@ -1,8 +1,9 @@
 import { setMaxListeners } from 'node:events'
-import { assert, LIMITS, NO_LEASE, type ClientRequest } from '@kvorum/model'
+import { assert, LIMITS, NO_LEASE, ok, refuse, type ClientRequest } from '@kvorum/model'
+import type { Init, pb } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { send } from './forward.js'
-import type { Streaming } from './handler.js'
+import type { Streaming, Unary } from './handler.js'
 
 /** The server picks the id where the client left it open, and no lease is shorter than an election. */
 export function completeGrant(edge: Edge, request: ClientRequest): ClientRequest {
@@ -45,4 +46,20 @@ export const leaseKeepAlive: Streaming<'etcdserverpb.Lease/LeaseKeepAlive'> = (e
     },
     closed: () => gone.abort(),
   }
+}
+
+/** For a client whose gRPC library cannot send its renewals one by one in time. */
+export const renewMany: Unary<'kvorum.v1.Pipe/Renew'> = async (edge, request, { signal }) => {
+  if (request.leases.length > LIMITS.renewalsPerCallMax)
+    return refuse('malformed', { detail: `one call can renew at most ${LIMITS.renewalsPerCallMax} leases` })
+  setMaxListeners(0, signal)
+  const results = await Promise.all(
+    request.leases.map(lease => send(edge, 'etcdserverpb.Lease/LeaseKeepAlive', lease, { signal })),
+  )
+  const leases: Init<pb.LeaseKeepAliveResponse>[] = []
+  for (const result of results) {
+    if (!result.ok) return result
+    leases.push(result.value)
+  }
+  return ok({ leases })
 }

@@ -22,7 +22,7 @@ import { downgrade } from './downgrade.js'
 import { single, type Adjust } from './forward.js'
 import type { Call, Carry, Handler, StreamIn, StreamOut } from './handler.js'
 import { check, watchHealth } from './health.js'
-import { completeGrant, leaseKeepAlive } from './lease.js'
+import { completeGrant, leaseKeepAlive, renewMany } from './lease.js'
 import { lock, unlock } from './lock.js'
 import { defragment, status } from './maintenance.js'
 import { observe } from './observe.js'
@@ -145,6 +145,7 @@ const HANDLERS: { readonly [Name in RpcName]: Handler<Name> } = {
   'kvorum.v1.Past/RevisionAt': { kind: 'unary', handle: revisionAt },
   'kvorum.v1.Past/Fetch': { kind: 'stream', open: fetchFile },
   'kvorum.v1.Pipe/Open': { kind: 'stream', open: pipe },
+  'kvorum.v1.Pipe/Renew': { kind: 'unary', handle: renewMany },
   'kvorum.v1.Sessions/Open': { kind: 'unary', handle: openSession },
   'kvorum.v1.Shard/List': { kind: 'unary', handle: shardList },
   'kvorum.v1.Shard/Split': { kind: 'unary', handle: shardSplit },

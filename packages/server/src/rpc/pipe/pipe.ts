@@ -15,7 +15,10 @@ const NAMES: ReadonlyMap<number, Name> = new Map<number, Name>([
   [pb.PipedMethod.PUT, 'etcdserverpb.KV/Put'],
   [pb.PipedMethod.DELETE_RANGE, 'etcdserverpb.KV/DeleteRange'],
   [pb.PipedMethod.TXN, 'etcdserverpb.KV/Txn'],
+  [pb.PipedMethod.LEASE_GRANT, 'etcdserverpb.Lease/LeaseGrant'],
+  [pb.PipedMethod.LEASE_REVOKE, 'etcdserverpb.Lease/LeaseRevoke'],
 ])
+const METHOD_MAX = Math.max(...NAMES.keys())
 
 /** How exact deadlines are. */
 const ROUND_MS = 100
@@ -35,7 +38,7 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     this.#carry = carry
     this.#callsMax = callsMax
     this.#answers = new Answers(out, () => this.#endIfDone())
-    out.send({ calls_max: callsMax })
+    out.send({ calls_max: callsMax, method_max: METHOD_MAX })
   }
 
   receive({ calls, canceled }: pb.PipeRequest): void {
