@@ -4,7 +4,7 @@ import type { Headers } from './headers.js'
 import type { Method } from './method.js'
 import { checkNames } from './optionNames.js'
 import type { CallOptions, Settings } from './options.js'
-import type { OpenStream } from './transport.js'
+import type { OpenStream, StreamUse } from './transport.js'
 
 /** What calls hand down: those of a program, and what only reads have. */
 export interface CarriedOptions extends CallOptions {
@@ -30,7 +30,10 @@ export interface Channel {
     kind: CallKind,
     options?: CarriedOptions,
   ): Promise<Response>
-  stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>>
+  stream<Request, Response>(
+    method: Method<Request, Response>,
+    use?: StreamUse,
+  ): Promise<OpenStream<Request, Response>>
 }
 
 /** A call whose options have no names but those of `name`. */

@@ -43,7 +43,7 @@ export function fencedBy(channel: Channel, lock: Fence): Channel {
     settings: channel.settings,
     closing: channel.closing,
     isPart: channel.isPart === true,
-    stream: method => channel.stream(method),
+    stream: (method, use) => channel.stream(method, use),
     unary: async (method, request, kind, options) => {
       const write = kind === 'write' ? WRITES.get(method.path) : undefined
       if (write === undefined) return channel.unary(method, request, kind, options)

@@ -10,7 +10,7 @@ import type { Ask } from './servers/ask.js'
 import { Distances } from './servers/distances.js'
 import type { Guide } from './servers/guide.js'
 import { Route } from './servers/route.js'
-import type { OpenStream, Transport } from './transport.js'
+import type { OpenStream, StreamUse, Transport } from './transport.js'
 
 /** Whose answers tell of the store's newest revision. */
 const KV: ReadonlySet<string> = new Set(
@@ -167,10 +167,13 @@ export class FreshChannel implements Channel {
   }
 
   /** What a watch has told of counts as seen, too. */
-  stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>> {
+  stream<Request, Response>(
+    method: Method<Request, Response>,
+    use?: StreamUse,
+  ): Promise<OpenStream<Request, Response>> {
     if (method.path !== METHODS.watch.path) return this.#transport.stream(method)
     const decode = (bytes: Uint8Array): Response => this.#see(method.decode(bytes))
-    return this.#transport.stream({ ...method, decode })
+    return this.#transport.stream({ ...method, decode }, use)
   }
 
   readonly #see = <Response>(response: Response): Response => {

@@ -25,12 +25,15 @@ export function below(channel: Channel, prefix: Uint8Array): Channel {
     isPart: true,
     unary: async (method, request, kind, options) =>
       changed(off, await channel.unary(method, changed(onto, request), kind, options)),
-    stream: method =>
-      channel.stream({
-        path: method.path,
-        encode: request => method.encode(changed(onto, request)),
-        decode: bytes => changed(off, method.decode(bytes)),
-      }),
+    stream: (method, use) =>
+      channel.stream(
+        {
+          path: method.path,
+          encode: request => method.encode(changed(onto, request)),
+          decode: bytes => changed(off, method.decode(bytes)),
+        },
+        use,
+      ),
   }
 }
 

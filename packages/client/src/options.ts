@@ -88,8 +88,8 @@ export interface ConnectOptions {
   /** Maximum number of calls in flight. Further calls reject with ERR_KV_TOO_MANY_REQUESTS. Default: 10000. */
   readonly inFlightMax?: number
   /**
-   * Send concurrent calls over one shared stream per kvorum server, which reduces overhead on both sides. Default:
-   * true. It is off if `channelOptions` limits messages to less than 1 MiB.
+   * Send concurrent calls over one shared stream per kvorum server, which reduces overhead on both sides, and let
+   * watches share streams if there are many. Default: true. It is off if `channelOptions` limits messages to less than 1 MiB.
    */
   readonly pipelining?: boolean
   /** Replaces the source of time and randomness, for tests. Default: `systemClock`. */

@@ -9,7 +9,8 @@ import { Session } from './credentials.js'
 import type { Target } from './endpoint.js'
 import type { Endpoints } from './endpoints.js'
 import { closedError, KvorumError, notConnected } from './error.js'
-import { joined, metadataOf, NO_HEADERS, type Headers } from './headers.js'
+import { joined, metadataOf, NO_HEADERS, tokenIn, type Headers } from './headers.js'
+import { follow, unfollow, type Follower } from './linkedSignal.js'
 import { METHODS, type Method } from './method.js'
 import type { Route } from './servers/route.js'
 import type { AuthOptions, CallOptions, Settings } from './options.js'
@@ -52,6 +53,9 @@ const isOwnCancel = ({ details }: ServiceError): boolean => details === 'Cancell
 const detailsIn = (reason: string): string => reason.replace(/^rpc error: code = \w+ desc = /, '')
 
 export type Stream<Request, Response> = ClientDuplexStream<Init<Request>, Response>
+
+/** 'oneWatch': it carries a single watch, and so it may be part of a shared stream. */
+export type StreamUse = 'oneWatch' | 'any'
 
 export interface OpenStream<Request, Response> {
   readonly stream: Stream<Request, Response>
@@ -179,27 +183,29 @@ export class Transport {
    * A stream on a connected server. Without a deadline: a lost server shows by unanswered pings, and by
    * `hasleader` one that is cut off from its cluster.
    */
-  async stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>> {
+  async stream<Request, Response>(
+    method: Method<Request, Response>,
+    use: StreamUse = 'any',
+  ): Promise<OpenStream<Request, Response>> {
     const endpoint = await this.#endpoints.acquire()
     const wasLearner = endpoint.standing.isLearner
     const headers = await this.#session.headers()
     if (this.closed) throw closedError()
     const metadata = metadataOf(headers)
     if (!DOWNLOADS.has(method.path)) metadata.set('hasleader', 'true')
-    const stream = endpoint.client.makeBidiStreamRequest<Init<Request>, Response>(
-      method.path,
-      method.encode,
-      method.decode,
-      metadata,
-    )
+    const way = this.#ways?.to(endpoint) ?? null
+    const stream: Stream<Request, Response> =
+      use === 'oneWatch' && way !== null
+        ? way.watches.open(method, metadata, tokenIn(headers))
+        : endpoint.client.makeBidiStreamRequest(method.path, method.encode, method.decode, metadata)
     // Whoever iterates the stream hears of its errors; those that come later concern nobody.
     stream.on('error', () => undefined)
     // Closing the channel leaves its streams alone, and with them the process.
-    const cancel = (): void => stream.cancel()
-    this.closing.addEventListener('abort', cancel, { once: true })
+    const canceller: Follower = { abort: () => stream.cancel() }
+    follow(this.closing, canceller)
     const stopFollowing = this.#endpoints.keepFollowing()
     stream.on('status', () => {
-      this.closing.removeEventListener('abort', cancel)
+      unfollow(this.closing, canceller)
       stopFollowing?.()
     })
     return {
@@ -214,7 +220,7 @@ export class Transport {
         endpoint.avoid()
         return true
       },
-      aside: (this.#ways?.to(endpoint) ?? null) && ((other, request) => this.aside(endpoint, other, request)),
+      aside: way && ((other, request) => this.aside(endpoint, other, request)),
     }
   }
 

@@ -14,7 +14,7 @@ import { oneOf, revisionOf } from './operations.js'
 import { checkNames } from './optionNames.js'
 import { checkNotSetBack } from './setBack.js'
 import type { Channel } from './channel.js'
-import type { Stream } from './transport.js'
+import type { Stream, StreamUse } from './transport.js'
 
 export interface WatchOptions {
   /** The first revision to watch. Default: only changes made after the watch has started. */
@@ -78,6 +78,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   #reached: number
   #handedOut: number | null = null
   #failures = 0
+  #use: StreamUse = 'oneWatch'
   #hasStarted = false
   readonly #followsRead: boolean
   /** How many revisions before `#next` the server is asked to start. */
@@ -185,7 +186,10 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     const { settings } = this.#channel
     const stop = this.#stop.signal
     try {
-      const { stream, fail, renewed } = await openedUnless(stop, this.#channel.stream(METHODS.watch))
+      const { stream, fail, renewed } = await openedUnless(
+        stop,
+        this.#channel.stream(METHODS.watch, this.#use),
+      )
       this.#stream = stream
       try {
         if (stop.aborted) return
@@ -199,6 +203,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
           }
           await this.#receive(response)
         }
+        // A shared stream ends without an error for a watch that cannot stay in it.
+        this.#use = 'any'
       } catch (error) {
         throw isServiceError(error) ? fail(error) : error
       } finally {

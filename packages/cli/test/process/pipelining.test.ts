@@ -36,7 +36,8 @@ for (const [name, skip, start] of SERVERS)
 
 /** Streams that were ever opened. */
 async function streams(endpoints: readonly string[]): Promise<number> {
-  const line = /^grpc_server_started_total\{.*grpc_service="kvorum\.v1\.Pipe".*\} (\d+)$/m
+  const line =
+    /^grpc_server_started_total\{(?=.*grpc_method="Open").*grpc_service="kvorum\.v1\.Pipe".*\} (\d+)$/m
   const texts = await Promise.all(
     endpoints.map(async endpoint => (await fetch(`${endpoint}/metrics`)).text()),
   )

@@ -9,7 +9,7 @@ import type { Headers } from '../headers.js'
 import { linkSignals } from '../linkedSignal.js'
 import { METHODS, type Method } from '../method.js'
 import { retryOf, timeoutOf, type Settings } from '../options.js'
-import type { OpenStream } from '../transport.js'
+import type { OpenStream, StreamUse } from '../transport.js'
 import { WriteSessions, type Place } from './writeSessions.js'
 
 const WRITES: ReadonlySet<string> = new Set(
@@ -51,8 +51,11 @@ class OnceChannel implements Channel {
     this.#sessions = sessions
   }
 
-  stream<Request, Response>(method: Method<Request, Response>): Promise<OpenStream<Request, Response>> {
-    return this.#inner.stream(method)
+  stream<Request, Response>(
+    method: Method<Request, Response>,
+    use?: StreamUse,
+  ): Promise<OpenStream<Request, Response>> {
+    return this.#inner.stream(method, use)
   }
 
   unary<Request, Response>(

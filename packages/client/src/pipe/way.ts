@@ -3,6 +3,7 @@ import { pb } from '@kvorum/protocol'
 import type { Target } from '../endpoint.js'
 import { arePrintable, type Headers } from '../headers.js'
 import { METHODS } from '../method.js'
+import { WatchStreams } from '../watchStreams/watchStreams.js'
 import type { Greeting } from './greeting.js'
 import { IDLE_MS, Pipe } from './pipe.js'
 
@@ -30,6 +31,7 @@ function methodOf(path: string, request: Uint8Array, headers: Headers): number |
 
 /** How calls to one server go: those of a program that makes many share a stream, where the server has it. */
 export class Way {
+  readonly watches: WatchStreams
   readonly #client: Client
   /** Of all servers. */
   readonly #open: Set<Pipe>
@@ -41,6 +43,7 @@ export class Way {
   #calls = 0
 
   constructor(client: Client, open: Set<Pipe>) {
+    this.watches = new WatchStreams(client)
     this.#client = client
     this.#open = open
   }

@@ -1,0 +1,114 @@
+import { status as Status, type ClientDuplexStream, type Metadata, type StatusObject } from '@grpc/grpc-js'
+import { Queue } from '@kvorum/model'
+import type { CallStatus, pb, StreamListener } from '@kvorum/protocol'
+import type { GrpcCalls } from '../endpoint.js'
+import { METHODS } from '../method.js'
+
+/** Responses that a watch has not read yet. Beyond this it has to leave, because waiting for it would hold up the others. */
+const UNREAD_BYTES_MAX = 1024 * 1024
+
+interface Response {
+  readonly bytes: Buffer
+  readonly message: pb.WatchResponse
+}
+
+interface Member {
+  readonly listener: StreamListener
+  /** Null until the server has created the watch. */
+  id: bigint | null
+  unreadBytes: number
+}
+
+/**
+ * One gRPC stream that carries many watches. If a watch cannot stay in it, its part of the stream ends without an error, and it can
+ * resume in a stream of its own.
+ */
+export class SharedStream {
+  readonly #stream: ClientDuplexStream<Buffer, Response>
+  readonly #members = new Set<Member>()
+  /** Servers answer requests to create a watch in order, and a refusal does not name the watch. Some of these may have left. */
+  readonly #creating = new Queue<Member>()
+  readonly #created = new Map<bigint, Member>()
+  readonly #ended: () => void
+
+  /** `ended`: it takes no more watches. May be called twice. */
+  constructor(client: GrpcCalls, metadata: Metadata, ended: () => void) {
+    const { path, decode } = METHODS.watch
+    this.#ended = ended
+    this.#stream = client.makeBidiStreamRequest<Buffer, Response>(
+      path,
+      bytes => bytes,
+      bytes => ({ bytes, message: decode(bytes) }),
+      metadata,
+    )
+    this.#stream.on('data', (response: Response) => this.#receive(response))
+    // The status says the same.
+    this.#stream.on('error', () => undefined)
+    this.#stream.on('status', (status: StatusObject) => this.#lose(status))
+  }
+
+  get size(): number {
+    return this.#members.size
+  }
+
+  /** Requests that wait to be sent. The library sends one in each round of the event loop. */
+  get unsent(): number {
+    return this.#stream.writableLength
+  }
+
+  /** `request` creates the watch. Returns a function that cancels it. */
+  add(request: Buffer, listener: StreamListener): () => void {
+    const member: Member = { listener, id: null, unreadBytes: 0 }
+    this.#members.add(member)
+    this.#creating.push(member)
+    this.#stream.write(request)
+    return () => this.#remove(member)
+  }
+
+  #remove(member: Member): void {
+    if (!this.#members.delete(member)) return
+    if (this.#members.size === 0) {
+      this.#ended()
+      this.#stream.cancel()
+    } else if (member.id !== null && this.#created.delete(member.id)) this.#cancel(member.id)
+  }
+
+  #cancel(id: bigint): void {
+    this.#stream.write(METHODS.watch.encode({ cancel_request: { watch_id: id } }))
+  }
+
+  #receive({ bytes, message: { created, canceled, watch_id: id } }: Response): void {
+    if (this.#members.size === 0) return
+    const member = created ? this.#creating.shift() : (this.#created.get(id) ?? null)
+    if (member === null) return
+    if (!this.#members.has(member)) return canceled ? undefined : this.#cancel(id)
+    if (created && !canceled) {
+      member.id = id
+      this.#created.set(id, member)
+    }
+    this.#deliver(member, bytes)
+  }
+
+  #deliver(member: Member, bytes: Buffer): void {
+    if (member.unreadBytes > UNREAD_BYTES_MAX) {
+      this.#remove(member)
+      return member.listener.ended(null)
+    }
+    member.unreadBytes += bytes.length
+    member.listener.message(bytes, () => (member.unreadBytes -= bytes.length))
+  }
+
+  #lose(status: StatusObject): void {
+    const members = [...this.#members]
+    this.#members.clear()
+    this.#ended()
+    for (const { listener } of members) listener.ended(endFor(status))
+  }
+}
+
+/** What the end of the stream means for each watch in it. */
+function endFor({ code, details }: StatusObject): CallStatus | null {
+  // The server allows fewer watches in a stream, or the response for one of them was too large.
+  if (code === Status.RESOURCE_EXHAUSTED) return null
+  return { code: code === Status.OK ? Status.UNAVAILABLE : code, details, metadata: [] }
+}

@@ -1,0 +1,120 @@
+import { status } from '@grpc/grpc-js'
+import t, { type Test } from 'tap'
+import { connect, type ConnectOptions, type KvorumClient, type Watcher } from '@kvorum/client'
+import type { pb } from '@kvorum/protocol'
+import { FakeServer, until, type FakeStream } from './fakeServer.js'
+
+const WATCH = 'etcdserverpb.Watch/Watch'
+/** The watches that get a stream each. */
+const SINGLE = 16
+const header = { cluster_id: 1n, member_id: 2n, revision: 7, raft_term: 3 }
+
+interface Heard {
+  readonly stream: FakeStream<typeof WATCH>
+  /** `+key` for a new watch, `-id` for a cancelled one. */
+  readonly requests: string[]
+}
+
+interface Crowded {
+  readonly db: KvorumClient
+  /** The streams after the single ones. The test answers their requests. */
+  readonly heard: readonly Heard[]
+  /** Starts a watch, and waits until the server has its request. */
+  readonly watch: (key: string) => Promise<Watcher>
+}
+
+/** A client whose next watches share a stream. */
+async function crowded(t: Test, options: Partial<ConnectOptions> = {}): Promise<Crowded> {
+  const server = await FakeServer.start(t)
+  server.unary('etcdserverpb.Auth/Authenticate', () => ({ token: `token ${server.calls.length}` }))
+  server.duplex(WATCH, stream => stream.once('data', () => stream.write({ header, created: true })))
+  const db = await connect({ endpoints: server.endpoint, ...options })
+  t.teardown(() => db.close())
+  await Promise.all(Array.from({ length: SINGLE }, () => db.watch('single').started))
+  const heard: Heard[] = []
+  server.duplex(WATCH, stream => {
+    const requests: string[] = []
+    heard.push({ stream, requests })
+    stream.on('data', ({ create_request: create, cancel_request: cancel }: pb.WatchRequest) =>
+      requests.push(create === null ? `-${cancel?.watch_id}` : `+${Buffer.from(create.key).toString()}`),
+    )
+  })
+  const watch = async (key: string): Promise<Watcher> => {
+    const watcher = db.watch(key)
+    await until(() => heard.some(({ requests }) => requests.includes(`+${key}`)), `the watch of ${key}`)
+    return watcher
+  }
+  return { db, heard, watch }
+}
+
+const requestsIn = (heard: readonly Heard[]): string[] => heard.map(({ requests }) => requests.join(' '))
+
+t.test(
+  'responses to new watches are matched by their order, also past a refusal and a closed watch',
+  async t => {
+    const { heard, watch } = await crowded(t)
+    const [denied, closed, kept] = [await watch('denied'), await watch('closed'), await watch('kept')]
+    await closed.close()
+    const { stream, requests } = heard[0]!
+    const cancel_reason = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
+    stream.write({ header, created: true, canceled: true, watch_id: -1n, cancel_reason })
+    for (const watch_id of [0n, 1n]) stream.write({ header, created: true, watch_id })
+    for (const watch_id of [0n, 1n])
+      stream.write({
+        header,
+        watch_id,
+        events: [{ kv: { key: Buffer.from(`${watch_id}`), mod_revision: 8 } }],
+      })
+    await t.rejects(denied.started, { code: 'ERR_KV_PERMISSION_DENIED' })
+    t.equal((await kept[Symbol.asyncIterator]().next()).value?.entry.name, '1')
+    await until(() => requests.length === 4, 'the closed one is cancelled')
+    t.same(requestsIn(heard), ['+denied +closed +kept -0'])
+    await kept.close()
+    await until(() => stream.cancelled, 'the stream ends with its last watch')
+  },
+)
+
+t.test('a stream whose token is refused keeps its watches, and gets no new ones', async t => {
+  const { heard, watch } = await crowded(t, { auth: { username: 'ann', password: 'secret' } })
+  await watch('old')
+  await watch('new')
+  const { stream } = heard[0]!
+  const cancel_reason = 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token'
+  stream.write({ header, created: true })
+  stream.write({ header, created: true, canceled: true, watch_id: -1n, cancel_reason })
+  await until(() => heard[1]?.requests.length === 1, 'it is tried again')
+  await watch('newest')
+  t.same(requestsIn(heard), ['+old +new', '+new +newest'])
+  t.notOk(stream.cancelled)
+})
+
+for (const [code, streams, what] of [
+  [status.UNAVAILABLE, 1, 'the watches of a lost stream share a new one'],
+  [status.OK, 1, 'so do those of a stream that the server ends'],
+  [status.RESOURCE_EXHAUSTED, 2, 'watches that are too many for one stream get a stream each'],
+] as const)
+  t.test(what, async t => {
+    const { heard, watch } = await crowded(t)
+    await watch('a')
+    await watch('b')
+    if (code === status.OK) heard[0]!.stream.end()
+    else heard[0]!.stream.emit('error', { code, details: 'no' })
+    await until(() => heard.flatMap(({ requests }) => requests).length === 4, 'both are back')
+    t.equal(heard.length, 1 + streams)
+  })
+
+t.test('a burst of watches is spread over a limited number of streams', async t => {
+  const { db, heard } = await crowded(t)
+  for (let at = 0; at < 300; at++) db.watch(`k${at}`)
+  await until(() => heard.flatMap(({ requests }) => requests).length === 300, 'all are there')
+  t.equal(heard.length, 16)
+  await db.close()
+  await until(() => heard.every(({ stream }) => stream.cancelled), 'closing the client ends them')
+})
+
+t.test('without pipelining, each watch has a stream of its own', async t => {
+  const { heard, watch } = await crowded(t, { pipelining: false })
+  await watch('a')
+  await watch('b')
+  t.same(requestsIn(heard), ['+a', '+b'])
+})
