@@ -147,3 +147,36 @@ t.test('many leases are spread over a limited number of streams', async t => {
   await db.close()
   t.notOk(streams.some(({ isOpen }) => isOpen))
 })
+
+t.test('a stream is replaced before it has sent as much as a proxy allows', async t => {
+  const streams: { bytes: number; isOpen: boolean }[] = []
+  const calls: InProcessCalls = {
+    unary: (_path, request, _fields, answered) => {
+      const grant = codec('etcdserverpb.LeaseGrantRequest').decode(request)
+      setImmediate(answered, codec('etcdserverpb.LeaseGrantResponse').encode(grant))
+      return () => undefined
+    },
+    stream: (_path, _fields, { message }) => {
+      const stream = { bytes: 0, isOpen: true }
+      streams.push(stream)
+      const send = (request: Buffer): void => {
+        stream.bytes += 5 + request.length
+        const { ID } = codec('etcdserverpb.LeaseKeepAliveRequest').decode(request)
+        message(codec('etcdserverpb.LeaseKeepAliveResponse').encode({ ID, TTL: 9 }), () => undefined)
+      }
+      return { send, halfClose: () => undefined, cancel: () => void (stream.isOpen = false) }
+    },
+  }
+  const clock = new ManualClock()
+  const db = new KvorumClient({ endpoints: 'own', clock }, new Map([['own', () => calls]]))
+  t.teardown(() => db.close())
+  const leases: Lease[] = []
+  while (leases.length < 64) leases.push(await db.lease(9, { id: 2n ** 62n + BigInt(leases.length) }))
+  while (streams.length < 2 && streams[0]!.bytes < 1024 * 1024) {
+    clock.advance(1_000)
+    await new Promise(resolve => setImmediate(resolve))
+  }
+  t.ok(streams[0]!.bytes < 1024 * 1024)
+  t.match(streams, [{ isOpen: false }, { isOpen: true }])
+  t.notOk(leases.some(({ signal }) => signal.aborted))
+})

@@ -321,6 +321,28 @@ t.test('a burst opens a new stream while the server has not yet ended an idle on
   t.equal(server.count(PUT), 2 * ALONE)
 })
 
+t.test('through a proxy, a stream is replaced before it has sent 1 MiB', async t => {
+  // Like a proxy, the fake server sends a `date` header.
+  const server = await FakeServer.start(t)
+  const sent: number[] = []
+  server.unary(PUT, () => ({ header }))
+  server.duplex(PIPE, stream => {
+    const at = sent.push(0) - 1
+    stream.write({ calls_max: BURST })
+    stream.on('data', (request: pb.PipeRequest) => {
+      sent[at]! += codec('kvorum.v1.PipeRequest').encode(request).length
+      stream.write({ answers: request.calls.map(({ number }) => ({ number, response: putResponse })) })
+    })
+    stream.on('end', () => stream.end())
+  })
+  const db = await clientOf(t, [server])
+  const write = async (): Promise<void> => {
+    while (sent.reduce((sum, bytes) => sum + bytes, 0) < 3_000_000) await db.put('k', Buffer.alloc(5_000))
+  }
+  await Promise.all(Array.from({ length: 16 }, write))
+  t.ok(Math.max(...sent) < 1_000_000)
+})
+
 for (const [methodMax, what, piped] of [
   [pb.PipedMethod.LEASE_REVOKE, 'use the stream of a server that takes them', BURST - ALONE],
   [0, 'go by themselves to an older server', 0],

@@ -112,6 +112,15 @@ t.test('a burst of watches is spread over a limited number of streams', async t 
   await until(() => heard.every(({ stream }) => stream.cancelled), 'closing the client ends them')
 })
 
+t.test('a stream that has sent as much as a proxy allows gets no new watches', async t => {
+  const { heard, watch } = await crowded(t)
+  for (const letter of 'abcde') await watch(letter.repeat(200_000))
+  t.same(
+    heard.map(({ requests }) => requests.length),
+    [4, 1],
+  )
+})
+
 t.test('without pipelining, each watch has a stream of its own', async t => {
   const { heard, watch } = await crowded(t, { pipelining: false })
   await watch('a')

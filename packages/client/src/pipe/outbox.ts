@@ -11,6 +11,7 @@ const MESSAGE_BYTES_MAX = 256 * 1024
 /** What a call has beside its request and its metadata: tags, lengths and numbers. */
 const CALL_BYTES = 32
 const FIELD_BYTES = 8
+const GRPC_PREFIX_BYTES = 5
 /** Not taken by the connection yet. Calls beyond it go by themselves; without it a slow server would fill the memory. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
 
@@ -25,6 +26,7 @@ export class Outbox {
   #bytes = 0
   /** Bytes that the connection has not taken. */
   #unsent = 0
+  #written = 0
   #scheduled = false
   #hasSentInRound = false
 
@@ -34,6 +36,11 @@ export class Outbox {
 
   get hasRoom(): boolean {
     return this.#bytes + this.#unsent < UNSENT_BYTES_MAX
+  }
+
+  /** All that the stream has sent or is about to send. */
+  get totalBytes(): number {
+    return this.#written + this.#bytes
   }
 
   add(call: Call): void {
@@ -75,6 +82,7 @@ export class Outbox {
     this.#canceled = []
     this.#bytes = 0
     this.#unsent += message.length
+    this.#written += GRPC_PREFIX_BYTES + message.length
     this.#write(message, () => (this.#unsent -= message.length))
     if (!this.#hasSentInRound) setImmediate(this.#endRound)
     this.#hasSentInRound = true

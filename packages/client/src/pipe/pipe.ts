@@ -11,6 +11,7 @@ import { TIMER_MAX_MS } from '../clock.js'
 import type { GrpcCalls } from '../endpoint.js'
 import { notConnected } from '../error.js'
 import { metadataOf, NO_HEADERS, tokenIn, type Headers } from '../headers.js'
+import { isFromProxy, STREAM_BYTES_MAX } from '../proxies.js'
 import { Deadlines } from './deadlines.js'
 import { Greeting } from './greeting.js'
 import { Inbox } from './inbox.js'
@@ -59,7 +60,8 @@ export class Pipe {
   #callsMax = 0
   #methodMax: number = pb.PipedMethod.TXN
   #closing = false
-  #wasIdle = false
+  #isRetired = false
+  #bytesMax = Infinity
   /** Calls so far, when it was last looked whether there are any. */
   #seen = 0
 
@@ -69,6 +71,9 @@ export class Pipe {
     const ofAll = metadataOf(this.#token === '' ? NO_HEADERS : { token: this.#token })
     this.#stream = client.makeBidiStreamRequest<Buffer, Buffer>(PATH, same, same, ofAll)
     this.#outbox = new Outbox((message, sent) => this.#stream.write(message, sent))
+    this.#stream.on('metadata', (response: Metadata) => {
+      if (isFromProxy(response)) this.#bytesMax = STREAM_BYTES_MAX
+    })
     this.#stream.on('data', (message: Buffer) => this.#read(message))
     // The status says the same.
     this.#stream.on('error', () => undefined)
@@ -87,9 +92,9 @@ export class Pipe {
     return !this.#closing && this.#waiting.size < this.#callsMax && this.#outbox.hasRoom
   }
 
-  /** Whether the client has ended it for lack of calls. The server may not have confirmed that yet. */
-  get wasIdle(): boolean {
-    return this.#wasIdle
+  /** Whether the client has ended it because it was idle or has sent enough. Another can be opened at once. */
+  get isRetired(): boolean {
+    return this.#isRetired
   }
 
   /** The last method that the server takes. */
@@ -116,6 +121,7 @@ export class Pipe {
       timeout_ms: timeoutMs > TIMER_MAX_MS ? 0 : Math.ceil(timeoutMs),
       metadata: this.#fieldsOf(headers),
     })
+    if (this.#outbox.totalBytes >= this.#bytesMax) this.#retire()
     return () => this.#giveUp(number, Status.CANCELLED, 'Cancelled on client')
   }
 
@@ -184,12 +190,16 @@ export class Pipe {
     this.greeting.end()
     const look = (): void => {
       if (this.#closing) return
-      this.#wasIdle = this.#waiting.size === 0 && this.#seen === this.#last
-      if (this.#wasIdle) return this.#end()
+      if (this.#waiting.size === 0 && this.#seen === this.#last) return this.#retire()
       this.#seen = this.#last
       setTimeout(look, IDLE_MS).unref()
     }
     setTimeout(look, IDLE_MS).unref()
+  }
+
+  #retire(): void {
+    this.#isRetired = true
+    this.#end()
   }
 
   /** No more calls; the server ends the stream when it has answered those that there are. */

@@ -55,7 +55,7 @@ export class Way {
 
   /** Before every call: opens a stream if that pays off. Returns what the call may wait for, to use the stream. */
   prepare(path: string, request: Uint8Array, headers: Headers): Greeting | null {
-    if (this.#pipe?.wasIdle === true) this.#pipe = null
+    if (this.#pipe?.isRetired === true) this.#pipe = null
     if (this.#pipe?.greeting.isAwaited === false || methodOf(path, request, headers) === null) return null
     if (this.#pipe === null && this.#isWorthOne()) this.#openPipe(headers)
     return this.#pipe?.greeting ?? null

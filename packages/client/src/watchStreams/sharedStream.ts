@@ -3,7 +3,12 @@ import { Queue } from '@kvorum/model'
 import type { CallStatus, pb, StreamListener } from '@kvorum/protocol'
 import type { GrpcCalls } from '../endpoint.js'
 import { METHODS } from '../method.js'
+import { STREAM_BYTES_MAX } from '../proxies.js'
 
+/** A kvorum server allows ten times as many by default. */
+const WATCHES_MAX = 1_000
+/** What a watch sends beside its first request: the request that cancels it, and the prefixes of both. */
+const OVERHEAD_BYTES = 24
 /** Responses that a watch has not read yet. Beyond this it has to leave, because waiting for it would hold up the others. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 
@@ -30,6 +35,7 @@ export class SharedStream {
   readonly #creating = new Queue<Member>()
   readonly #created = new Map<bigint, Member>()
   readonly #ended: () => void
+  #writtenBytes = 0
 
   /** `ended`: it takes no more watches. May be called twice. */
   constructor(client: GrpcCalls, metadata: Metadata, ended: () => void) {
@@ -47,8 +53,8 @@ export class SharedStream {
     this.#stream.on('status', (status: StatusObject) => this.#lose(status))
   }
 
-  get size(): number {
-    return this.#members.size
+  get hasRoom(): boolean {
+    return this.#members.size < WATCHES_MAX && this.#writtenBytes < STREAM_BYTES_MAX
   }
 
   /** Requests that wait to be sent. The library sends one in each round of the event loop. */
@@ -61,6 +67,7 @@ export class SharedStream {
     const member: Member = { listener, id: null, unreadBytes: 0 }
     this.#members.add(member)
     this.#creating.push(member)
+    this.#writtenBytes += request.length + OVERHEAD_BYTES
     this.#stream.write(request)
     return () => this.#remove(member)
   }

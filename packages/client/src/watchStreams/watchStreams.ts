@@ -11,8 +11,6 @@ const SINGLE_MAX = 16
 const SHARED_MAX = 16
 /** ...once each has so many requests to send. */
 const UNSENT_MAX = 4
-/** A kvorum server allows ten times as many by default. */
-const STREAM_WATCHES_MAX = 1_000
 
 /**
  * The watch streams to one server. Proxies often allow only 100 streams on a connection, and all further calls wait until one ends.
@@ -56,7 +54,7 @@ export class WatchStreams {
 
   #withRoom(metadata: Metadata, token: string): SharedStream {
     const usable = [...this.#shared.keys()].filter(
-      stream => this.#shared.get(stream) === token && stream.size < STREAM_WATCHES_MAX,
+      stream => this.#shared.get(stream) === token && stream.hasRoom,
     )
     const ready = usable.find(({ unsent }) => unsent < UNSENT_MAX)
     if (ready !== undefined) return ready
