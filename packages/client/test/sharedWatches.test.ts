@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
-import { connect, type ConnectOptions, type KvorumClient, type Watcher } from '@kvorum/client'
+import { connect, type ConnectOptions, type KvorumClient } from '@kvorum/client'
 import type { pb } from '@kvorum/protocol'
 import { FakeServer, until, type FakeStream } from './fakeServer.js'
 
@@ -17,10 +17,12 @@ interface Heard {
 
 interface Crowded {
   readonly db: KvorumClient
-  /** The streams after the single ones. The test answers their requests. */
+  /** The streams after the single ones. */
   readonly heard: readonly Heard[]
-  /** Starts a watch, and waits until the server has its request. */
-  readonly watch: (key: string) => Promise<Watcher>
+  /** Whether the server creates their watches, or leaves that to the test. */
+  readonly answers: { byItself: boolean }
+  /** Starts a watch, and waits until it has started. */
+  readonly watch: (key: string) => Promise<unknown>
 }
 
 /** A client whose next watches share a stream. */
@@ -32,57 +34,60 @@ async function crowded(t: Test, options: Partial<ConnectOptions> = {}): Promise<
   t.teardown(() => db.close())
   await Promise.all(Array.from({ length: SINGLE }, () => db.watch('single').started))
   const heard: Heard[] = []
+  const answers = { byItself: true }
   server.duplex(WATCH, stream => {
     const requests: string[] = []
     heard.push({ stream, requests })
-    stream.on('data', ({ create_request: create, cancel_request: cancel }: pb.WatchRequest) =>
-      requests.push(create === null ? `-${cancel?.watch_id}` : `+${Buffer.from(create.key).toString()}`),
-    )
+    stream.on('data', ({ create_request: create, cancel_request: cancel }: pb.WatchRequest) => {
+      requests.push(create === null ? `-${cancel?.watch_id}` : `+${Buffer.from(create.key).toString()}`)
+      if (create !== null && answers.byItself)
+        stream.write({ header, created: true, watch_id: BigInt(requests.length) })
+    })
   })
-  const watch = async (key: string): Promise<Watcher> => {
-    const watcher = db.watch(key)
-    await until(() => heard.some(({ requests }) => requests.includes(`+${key}`)), `the watch of ${key}`)
-    return watcher
-  }
-  return { db, heard, watch }
+  return { db, heard, answers, watch: key => db.watch(key).started }
 }
 
 const requestsIn = (heard: readonly Heard[]): string[] => heard.map(({ requests }) => requests.join(' '))
 
-t.test(
-  'responses to new watches are matched by their order, also past a refusal and a closed watch',
-  async t => {
-    const { heard, watch } = await crowded(t)
-    const [denied, closed, kept] = [await watch('denied'), await watch('closed'), await watch('kept')]
-    await closed.close()
-    const { stream, requests } = heard[0]!
-    const cancel_reason = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
-    stream.write({ header, created: true, canceled: true, watch_id: -1n, cancel_reason })
-    for (const watch_id of [0n, 1n]) stream.write({ header, created: true, watch_id })
-    for (const watch_id of [0n, 1n])
-      stream.write({
-        header,
-        watch_id,
-        events: [{ kv: { key: Buffer.from(`${watch_id}`), mod_revision: 8 } }],
-      })
-    await t.rejects(denied.started, { code: 'ERR_KV_PERMISSION_DENIED' })
-    t.equal((await kept[Symbol.asyncIterator]().next()).value?.entry.name, '1')
-    await until(() => requests.length === 4, 'the closed one is cancelled')
-    t.same(requestsIn(heard), ['+denied +closed +kept -0'])
-    await kept.close()
-    await until(() => stream.cancelled, 'the stream ends with its last watch')
-  },
-)
+t.test('watches are created one at a time, also past a refusal and closed watches', async t => {
+  const { db, heard, answers } = await crowded(t)
+  answers.byItself = false
+  const [denied, unsent] = [db.watch('denied'), db.watch('unsent')]
+  const asked = (count: number): Promise<void> =>
+    until(() => heard[0]?.requests.length === count, 'a request')
+  await asked(1)
+  await unsent.close()
+  const [closed, kept] = [db.watch('closed'), db.watch('kept')]
+  await db.get('k')
+  t.same(requestsIn(heard), ['+denied'])
+  const { stream } = heard[0]!
+  const cancel_reason = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
+  stream.write({ header, created: true, canceled: true, watch_id: -1n, cancel_reason })
+  await t.rejects(denied.started, { code: 'ERR_KV_PERMISSION_DENIED' })
+  await asked(2)
+  await closed.close()
+  stream.write({ header, created: true, watch_id: 0n })
+  await asked(4)
+  t.same(requestsIn(heard), ['+denied +closed +kept -0'])
+  stream.write({ header, created: true, watch_id: 1n })
+  for (const watch_id of [0n, 1n])
+    stream.write({ header, watch_id, events: [{ kv: { key: Buffer.from(`${watch_id}`), mod_revision: 8 } }] })
+  t.equal((await kept[Symbol.asyncIterator]().next()).value?.entry.name, '1')
+  await kept.close()
+  await until(() => stream.cancelled, 'the stream ends with its last watch')
+})
 
 t.test('a stream whose token is refused keeps its watches, and gets no new ones', async t => {
-  const { heard, watch } = await crowded(t, { auth: { username: 'ann', password: 'secret' } })
+  const { db, heard, answers, watch } = await crowded(t, { auth: { username: 'ann', password: 'secret' } })
   await watch('old')
-  await watch('new')
+  answers.byItself = false
+  const second = db.watch('new')
+  await until(() => heard[0]!.requests.length === 2, 'its request')
+  answers.byItself = true
   const { stream } = heard[0]!
   const cancel_reason = 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token'
-  stream.write({ header, created: true })
   stream.write({ header, created: true, canceled: true, watch_id: -1n, cancel_reason })
-  await until(() => heard[1]?.requests.length === 1, 'it is tried again')
+  await second.started
   await watch('newest')
   t.same(requestsIn(heard), ['+old +new', '+new +newest'])
   t.notOk(stream.cancelled)

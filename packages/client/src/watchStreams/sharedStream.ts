@@ -1,5 +1,4 @@
 import { status as Status, type ClientDuplexStream, type Metadata, type StatusObject } from '@grpc/grpc-js'
-import { Queue } from '@kvorum/model'
 import type { CallStatus, pb, StreamListener } from '@kvorum/protocol'
 import type { GrpcCalls } from '../endpoint.js'
 import { METHODS } from '../method.js'
@@ -18,6 +17,7 @@ interface Response {
 }
 
 interface Member {
+  readonly request: Buffer
   readonly listener: StreamListener
   /** Null until the server has created the watch. */
   id: bigint | null
@@ -31,8 +31,12 @@ interface Member {
 export class SharedStream {
   readonly #stream: ClientDuplexStream<Buffer, Response>
   readonly #members = new Set<Member>()
-  /** Servers answer requests to create a watch in order, and a refusal does not name the watch. Some of these may have left. */
-  readonly #creating = new Queue<Member>()
+  /**
+   * Watches are created one at a time. The response does not say which request it is for, and etcd's gRPC proxy responds in any
+   * order. This one may have left.
+   */
+  #creating: Member | null = null
+  readonly #queued = new Set<Member>()
   readonly #created = new Map<bigint, Member>()
   readonly #ended: () => void
   #writtenBytes = 0
@@ -57,23 +61,32 @@ export class SharedStream {
     return this.#members.size < WATCHES_MAX && this.#writtenBytes < STREAM_BYTES_MAX
   }
 
-  /** Requests that wait to be sent. The library sends one in each round of the event loop. */
-  get unsent(): number {
-    return this.#stream.writableLength
+  /** Watches that wait for their turn to be created. */
+  get queued(): number {
+    return this.#queued.size
   }
 
   /** `request` creates the watch. Returns a function that cancels it. */
   add(request: Buffer, listener: StreamListener): () => void {
-    const member: Member = { listener, id: null, unreadBytes: 0 }
+    const member: Member = { request, listener, id: null, unreadBytes: 0 }
     this.#members.add(member)
-    this.#creating.push(member)
+    this.#queued.add(member)
     this.#writtenBytes += request.length + OVERHEAD_BYTES
-    this.#stream.write(request)
+    if (this.#creating === null) this.#createNext()
     return () => this.#remove(member)
+  }
+
+  #createNext(): void {
+    const [next = null] = this.#queued
+    this.#creating = next
+    if (next === null) return
+    this.#queued.delete(next)
+    this.#stream.write(next.request)
   }
 
   #remove(member: Member): void {
     if (!this.#members.delete(member)) return
+    this.#queued.delete(member)
     if (this.#members.size === 0) {
       this.#ended()
       this.#stream.cancel()
@@ -86,8 +99,9 @@ export class SharedStream {
 
   #receive({ bytes, message: { created, canceled, watch_id: id } }: Response): void {
     if (this.#members.size === 0) return
-    const member = created ? this.#creating.shift() : (this.#created.get(id) ?? null)
+    const member = created ? this.#creating : (this.#created.get(id) ?? null)
     if (member === null) return
+    if (created) this.#createNext()
     if (!this.#members.has(member)) return canceled ? undefined : this.#cancel(id)
     if (created && !canceled) {
       member.id = id

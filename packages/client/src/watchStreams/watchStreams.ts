@@ -9,8 +9,8 @@ import { SharedStream } from './sharedStream.js'
 const SINGLE_MAX = 16
 /** In a burst, new watches are spread over up to so many shared streams... */
 const SHARED_MAX = 16
-/** ...once each has so many requests to send. */
-const UNSENT_MAX = 4
+/** ...once so many wait to be created in each. */
+const QUEUED_MAX = 2
 
 /**
  * The watch streams to one server. Proxies often allow only 100 streams on a connection, and all further calls wait until one ends.
@@ -56,10 +56,10 @@ export class WatchStreams {
     const usable = [...this.#shared.keys()].filter(
       stream => this.#shared.get(stream) === token && stream.hasRoom,
     )
-    const ready = usable.find(({ unsent }) => unsent < UNSENT_MAX)
+    const ready = usable.find(({ queued }) => queued < QUEUED_MAX)
     if (ready !== undefined) return ready
     if (usable.length >= SHARED_MAX)
-      return usable.reduce((best, other) => (other.unsent < best.unsent ? other : best))
+      return usable.reduce((best, other) => (other.queued < best.queued ? other : best))
     const stream: SharedStream = new SharedStream(this.#client, metadata, () => this.#shared.delete(stream))
     this.#shared.set(stream, token)
     return stream
