@@ -16,6 +16,9 @@ import { afterEarlierResponses } from './pipelined.js'
 /** Browsers cannot send headers here: the token comes as the protocol after this one, which is the answer. */
 const BEARER = 'Bearer'
 
+/** Such a Node.js reads the body itself, so `asPlainRequest` would lose it. It can be told to ignore the upgrade instead. */
+const TAKES_UPGRADE_BODIES = Number.parseInt(process.versions.node, 10) >= 26
+
 export interface HttpAllowed {
   readonly corsOrigins: readonly string[]
   readonly hostWhitelist: readonly string[]
@@ -49,6 +52,8 @@ export function addWebSockets(server: Server, edge: Edge, allowed: HttpAllowed):
     takeToken(request)
     sockets.handleUpgrade(request, socket, head, client => pump(edge, rpc, open, request, client))
   }
+  if (TAKES_UPGRADE_BODIES)
+    Object.assign(server, { shouldUpgradeCallback: (request: IncomingMessage) => !hasBody(request) })
   server.on('upgrade', (request: IncomingMessage, socket: ClientSocket, head: Buffer) =>
     afterEarlierResponses(socket, () => upgrade(request, socket, head)),
   )
@@ -59,6 +64,9 @@ export function addWebSockets(server: Server, edge: Edge, allowed: HttpAllowed):
     },
   }
 }
+
+const hasBody = ({ headers }: IncomingMessage): boolean =>
+  headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0
 
 const pathOf = (request: IncomingMessage): string =>
   (request.url ?? '/').split('?', 1)[0]!.replace(/^\/v3beta\//, '/v3/')
