@@ -12,15 +12,13 @@ export const ENCRYPTED_LEVEL: Level = 6
  */
 export async function encryptLog(log: string, options: RecoverOptions): Promise<void> {
   const disk = new FileDisk(log)
-  const opened = await openLog(disk, null, options)
-  if (opened.kind === 'refused') throw new StartError(opened.reason)
-  if (opened.kind === 'fresh') return disk.close()
-  const { store } = opened
   try {
-    if ((await rewrite(store)) === 'noSpace')
+    const opened = await openLog(disk, null, options)
+    if (opened.kind === 'refused') throw new StartError(opened.reason)
+    if (opened.kind === 'recovered' && (await rewrite(opened.store)) === 'noSpace')
       throw new StartError('The disk is full: free some space and start again.')
   } finally {
-    await store.close()
+    await disk.close()
   }
 }
 

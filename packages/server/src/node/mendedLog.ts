@@ -45,7 +45,12 @@ export async function mended(
       )
   // Read once more: the table of recovery judges the log as it is now.
   const disk = new FileDisk(directory)
-  return { disk, opened: await openLog(disk, null, options) }
+  try {
+    return { disk, opened: await openLog(disk, null, options) }
+  } catch (error) {
+    await disk.close()
+    throw error
+  }
 }
 
 async function mendingOf(log: DamagedLog, engine: StateEngine): Promise<PersistOrder['groups']> {

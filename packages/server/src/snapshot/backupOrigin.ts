@@ -28,7 +28,11 @@ export async function openBackup(
   const open = (piece: Piece): Promise<SourceFile> => openPiece(place, piece, masters)
   // Damage is found before a data directory is created.
   for (const piece of chain.slice(1, -1)) await (await open(piece)).handle.close()
-  const [base, last] = [await open(chain[0]!), await open(chain.at(-1)!)]
+  const base = await open(chain[0]!)
+  const last = await open(chain.at(-1)!).catch(async (error: unknown) => {
+    await base.handle.close()
+    throw error
+  })
   return {
     entries: name => {
       if (name === 'key') return keysUpTo(revision, chain, open)
