@@ -82,6 +82,8 @@ for (const scheme of ['http', 'https', 'HTTP', ''])
     const session = connectHttp2(`http://127.0.0.1:${server.port}`)
     t.teardown(() => session.destroy())
     if (scheme === 'HTTP') {
+      // Node.js 26 ends the whole connection.
+      session.on('error', () => undefined)
       await t.rejects(status(session, authority), 'what no client sends stays refused')
       return
     }

@@ -52,6 +52,8 @@ async function overGrpc({ port }: Running, shown: Shown): Promise<string> {
   const { ca, cert, key } = { cert: null, key: null, ...(await clientFiles(shown)) }
   const client = new Client(`127.0.0.1:${port}`, credentials.createSsl(ca, key, cert), {
     'grpc.use_local_subchannel_pool': 1,
+    // The library would send the address as the server's name, which Node.js 26 refuses.
+    'grpc.ssl_target_name_override': 'localhost',
   })
   const path = '/etcdserverpb.Maintenance/Status'
   const same = (bytes: Buffer): Buffer => bytes

@@ -138,7 +138,9 @@ t.test('on files: damage is refused to readers and found at the start', async t 
   const opened = await openLog(new FileDisk(directory), IDENTITY, OPTIONS)
   t.match(opened, { kind: 'recovered', recovered: { groups: [{ corrupt: /damaged at/ }] } })
   if (opened.kind === 'recovered') await opened.store.close()
-  const wrong = await openLog(new FileDisk(directory), { ...IDENTITY, clusterId: clusterId(5n) }, OPTIONS)
+  const disk = new FileDisk(directory)
+  t.teardown(() => disk.close())
+  const wrong = await openLog(disk, { ...IDENTITY, clusterId: clusterId(5n) }, OPTIONS)
   t.match(wrong, { kind: 'refused', reason: /another cluster/ })
 })
 

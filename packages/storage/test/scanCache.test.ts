@@ -151,9 +151,11 @@ const manyPuts = (count: number, bytes: number): StoreWrite[] =>
 
 t.test('a value that is kept does not keep its whole range alive', async t => {
   const { write, fill, read } = cachedModel(1e9)
+  // The pool is larger in Node.js 26, and has a few bytes more than it says.
+  const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength
   write(manyPuts(128, 490))
   fill(ALL)
-  t.ok(read(ALL)!.rows.every(({ value }) => value.buffer.byteLength <= Buffer.poolSize))
+  t.ok(read(ALL)!.rows.every(({ value }) => value.buffer.byteLength <= poolBytes))
 })
 
 t.test('much copying is done in slices', async t => {
