@@ -8,7 +8,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'if (isFrozen(right.machine))',
     replacement: 'if (true)',
     profile: 'merges',
-    seeds: [2],
+    seeds: [10],
   },
   {
     id: 'M68',
@@ -35,7 +35,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [53],
+    seeds: [15],
   },
   {
     id: 'M71',
@@ -62,7 +62,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isUseless(state, group))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [13],
+    seeds: [2],
   },
   {
     id: 'M74',

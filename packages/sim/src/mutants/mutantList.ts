@@ -91,7 +91,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (isJoint(raft.config) || newestConfig(raft).index > raft.commit)',
     replacement: 'if (isJoint(raft.config))',
     profile: 'members',
-    seeds: [3],
+    seeds: [7],
     breaks: 'I12',
   },
   {
@@ -129,7 +129,7 @@ export const MUTANTS: readonly Mutant[] = [
       { file: 'node/dist/members/roster.js', text: '    leaveIfRemoved(turn);', replacement: '' },
     ],
     profile: 'members',
-    seeds: [9],
+    seeds: [3],
   },
   {
     id: 'M19',

@@ -48,7 +48,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'rowsOf(right);',
     profile: 'shards',
     draw: 7,
-    seeds: [5],
+    seeds: [1],
     breaks: 'I5',
   },
   {
@@ -107,7 +107,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'lacksLease(turn.state, group, call)',
     replacement: 'false',
     profile: 'leasedWrites',
-    seeds: [5],
+    seeds: [2],
     breaks: 'I38',
   },
   {
@@ -213,7 +213,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'shards',
     draw: 7,
-    seeds: [25],
+    seeds: [9],
     breaks: 'I41',
   },
   {
@@ -244,7 +244,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [4],
+    seeds: [1],
   },
   {
     id: 'M64',
@@ -419,7 +419,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [106],
+    seeds: [22],
     breaks: 'I64',
   },
   {
@@ -463,7 +463,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'fences',
     draw: 13,
-    seeds: [4],
+    seeds: [11],
     breaks: 'I39',
   },
   {
