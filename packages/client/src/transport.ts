@@ -100,7 +100,7 @@ export class Transport {
   constructor(settings: Settings, endpoints: Endpoints, auth: AuthOptions | undefined) {
     this.settings = settings
     this.#pending = new PendingCalls(settings.inFlightMax)
-    this.#ways = settings.pipelining ? new Ways() : null
+    this.#ways = settings.pipelining ? new Ways(settings.clock) : null
     // Every watch listens.
     setMaxListeners(0, this.#closing.signal)
     this.#endpoints = endpoints

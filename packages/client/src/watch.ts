@@ -15,6 +15,7 @@ import { checkNames } from './optionNames.js'
 import { checkNotSetBack } from './setBack.js'
 import type { Channel } from './channel.js'
 import type { Stream, StreamUse } from './transport.js'
+import { keepAskingForProgress } from './watchStreams/progress.js'
 
 export interface WatchOptions {
   /** The first revision to watch. Default: only changes made after the watch has started. */
@@ -194,6 +195,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       try {
         if (stop.aborted) return
         stream.write({ create_request: { ...this.#create, start_revision: this.#next - this.#overlap } })
+        keepAskingForProgress(stream, settings.clock, () => stream.write({ progress_request: {} }))
         for await (const response of stream as AsyncIterable<pb.WatchResponse>) {
           // A server that was started again knows no token of before.
           if (response.canceled && renewed(response.cancel_reason)) throw tokenRefused(response.cancel_reason)

@@ -74,11 +74,16 @@ export class AnswerHeads {
     this.#owesResize = true
   }
 
-  head(stream: number): void {
-    if (!this.#usesTable) return this.#write(stream, 0, HEAD.plain)
+  head(stream: number, fields: readonly Field[] | null = null): void {
+    const block = this.#usualHead()
+    this.#write(stream, 0, fields === null ? block : Buffer.concat([block, ...fields.map(literal)]))
+  }
+
+  #usualHead(): Buffer {
+    if (!this.#usesTable) return HEAD.plain
     const block = this.#kept === 'both' ? HEAD.later : this.#kept === 'type' ? HEAD.beforeDone : HEAD.first
     if (this.#kept === 'nothing') this.#kept = 'type'
-    this.#write(stream, 0, block)
+    return block
   }
 
   /** The end of a call that went well, after its head. */

@@ -1,5 +1,6 @@
 import { Queue } from '@kvorum/model'
 import type { Status } from './answerHeads.js'
+import type { Field } from './fields.js'
 import type { ClientSocket } from './clientSocket.js'
 import { CODE, WINDOW_DEFAULT } from './frames.js'
 import type { FrameWriter } from './frameWriter.js'
@@ -53,6 +54,8 @@ export class Call implements MessageSink {
   /** How many bytes more the client takes for this call than its settings say; less, once some were sent. */
   windowChange = 0
   hasHead = false
+  /** Further fields for the head that goes out with the first `write`. */
+  headFields: readonly Field[] | null = null
   /** How the call ends once all that is queued has been sent. */
   ending: Ending | null = null
   over = false

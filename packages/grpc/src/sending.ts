@@ -92,7 +92,7 @@ export class Sending {
     const { out, heads } = this
     if (!call.hasHead && call.hasQueued) {
       call.hasHead = true
-      heads.head(call.id)
+      heads.head(call.id, call.headFields)
     }
     for (let left = SHARE_BYTES; call.hasQueued && left > 0;) {
       const size = Math.min(call.queuedBytes, this.windowOf(call), this.#window, FRAME_BYTES_MAX, left)

@@ -3,6 +3,9 @@ import type { Result, WatchCreate, WatchRequest } from '@kvorum/model'
 import { WatchCreateRequestFilterType } from './messages.js'
 import type * as pb from './messages.js'
 
+/** A response header of a watch stream: the server answers progress requests, and never ahead of events. */
+export const PROGRESS_HEADER = 'kvorum-progress-requests'
+
 /** The first possible key, which an empty key in a watch stands for. */
 const FIRST_KEY = Uint8Array.of(0)
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
-import { connect } from '@kvorum/client'
+import t, { type Test } from 'tap'
+import { connect, systemClock, type Clock } from '@kvorum/client'
 import { HERE, startMembers } from './machines.js'
 import { Program, requirePrograms } from './program.js'
 
@@ -27,12 +27,18 @@ const configuration = (directory: string): string => `
 const WATCHES = 300
 const WRITES = 5_000
 
-t.test('many watches and many writes of one client pass', async t => {
+async function startProxy(t: Test): Promise<{ nginx: Program; command: string[] }> {
   const { directory } = await startMembers(t)
   const file = join(directory, 'nginx.conf')
   writeFileSync(file, configuration(directory))
-  const nginx = Program.start(t, ['nginx', '-c', file])
+  const command = ['nginx', '-c', file]
+  const nginx = Program.start(t, command)
   await nginx.logged(/start worker process/, 0)
+  return { nginx, command }
+}
+
+t.test('many watches and many writes of one client pass', async t => {
+  const { nginx } = await startProxy(t)
   // Without a session, every write that a broken stream loses would fail.
   const db = await connect({ endpoints: `http://${HERE}:2379`, exactlyOnce: false })
   t.teardown(() => db.close())
@@ -54,4 +60,31 @@ t.test('many watches and many writes of one client pass', async t => {
     events.every(({ value }) => value?.revision === revision),
     'the watches outlive their streams',
   )
+})
+
+t.test('quiet watches keep their streams, and resume past a compaction', async t => {
+  const { nginx, command } = await startProxy(t)
+  const endpoints = `http://${HERE}:2379`
+  // This nginx is 12 times less patient than usual.
+  const clock: Clock = { ...systemClock, timer: (ms, callback) => systemClock.timer(ms / 12, callback) }
+  const db = await connect({ endpoints, clock, timeoutMs: 120_000, attemptTimeoutMs: 60_000 })
+  t.teardown(() => db.close())
+  const watches = Array.from({ length: 20 }, () => db.watch('quiet', { progress: true }).batches())
+  const progressTo = async (revision: number): Promise<void> => {
+    for (const batches of watches) while ((await batches.next()).value!.revision < revision);
+  }
+  // Each round waits for a progress request, so together they outlast the proxy's patience.
+  let revision = 0
+  for (let round = 0; round < 5; round++) {
+    revision = (await db.put('busy', 'v')).revision
+    await progressTo(revision)
+  }
+  t.notMatch(nginx.log, /timed out/)
+
+  await db.compact(revision)
+  await nginx.stop()
+  Program.start(t, command)
+  const put = await db.put('quiet', 'v')
+  for (const batches of watches)
+    t.match((await batches.next()).value, { events: [{ revision: put.revision }] })
 })

@@ -1,5 +1,6 @@
 import { Client, connectivityState, status as Status, type StatusObject } from '@grpc/grpc-js'
 import { pb } from '@kvorum/protocol'
+import type { Clock } from '../clock.js'
 import type { Target } from '../endpoint.js'
 import { arePrintable, type Headers } from '../headers.js'
 import { METHODS } from '../method.js'
@@ -42,8 +43,8 @@ export class Way {
   #calledAt = 0
   #calls = 0
 
-  constructor(client: Client, open: Set<Pipe>) {
-    this.watches = new WatchStreams(client)
+  constructor(client: Client, open: Set<Pipe>, clock: Clock) {
+    this.watches = new WatchStreams(client, clock)
     this.#client = client
     this.#open = open
   }
@@ -101,12 +102,17 @@ export class Way {
 export class Ways {
   readonly #ways = new WeakMap<Target, Way>()
   readonly #open = new Set<Pipe>()
+  readonly #clock: Clock
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
 
   /** Null: the server is in this process, where a call costs little by itself. */
   to(target: Target): Way | null {
     if (!(target.client instanceof Client)) return null
     let way = this.#ways.get(target)
-    if (way === undefined) this.#ways.set(target, (way = new Way(target.client, this.#open)))
+    if (way === undefined) this.#ways.set(target, (way = new Way(target.client, this.#open, this.#clock)))
     return way
   }
 

@@ -1,8 +1,10 @@
 import { status as Status, type ClientDuplexStream, type Metadata, type StatusObject } from '@grpc/grpc-js'
 import type { CallStatus, pb, StreamListener } from '@kvorum/protocol'
+import type { Clock } from '../clock.js'
 import type { GrpcCalls } from '../endpoint.js'
 import { METHODS } from '../method.js'
 import { STREAM_BYTES_MAX } from '../proxies.js'
+import { keepAskingForProgress } from './progress.js'
 
 /** A kvorum server allows ten times as many by default. */
 const WATCHES_MAX = 1_000
@@ -10,6 +12,8 @@ const WATCHES_MAX = 1_000
 const OVERHEAD_BYTES = 24
 /** Responses that a watch has not read yet. Beyond this it has to leave, because waiting for it would hold up the others. */
 const UNREAD_BYTES_MAX = 1024 * 1024
+/** In a response to a progress request, which is for all watches that have been created. */
+const ALL_WATCHES = -1n
 
 interface Response {
   readonly bytes: Buffer
@@ -42,7 +46,7 @@ export class SharedStream {
   #writtenBytes = 0
 
   /** `ended`: it takes no more watches. May be called twice. */
-  constructor(client: GrpcCalls, metadata: Metadata, ended: () => void) {
+  constructor(client: GrpcCalls, metadata: Metadata, clock: Clock, ended: () => void) {
     const { path, decode } = METHODS.watch
     this.#ended = ended
     this.#stream = client.makeBidiStreamRequest<Buffer, Response>(
@@ -55,6 +59,7 @@ export class SharedStream {
     // The status says the same.
     this.#stream.on('error', () => undefined)
     this.#stream.on('status', (status: StatusObject) => this.#lose(status))
+    keepAskingForProgress(this.#stream, clock, () => this.#askForProgress())
   }
 
   get hasRoom(): boolean {
@@ -97,8 +102,14 @@ export class SharedStream {
     this.#stream.write(METHODS.watch.encode({ cancel_request: { watch_id: id } }))
   }
 
+  #askForProgress(): void {
+    this.#writtenBytes += OVERHEAD_BYTES
+    this.#stream.write(METHODS.watch.encode({ progress_request: {} }))
+  }
+
   #receive({ bytes, message: { created, canceled, watch_id: id } }: Response): void {
     if (this.#members.size === 0) return
+    if (id === ALL_WATCHES && !created) return this.#created.forEach(each => this.#deliver(each, bytes))
     const member = created ? this.#creating : (this.#created.get(id) ?? null)
     if (member === null) return
     if (created) this.#createNext()

@@ -1,5 +1,6 @@
 import type { ClientDuplexStream, Metadata } from '@grpc/grpc-js'
 import type { Init, StreamCall, StreamListener } from '@kvorum/protocol'
+import type { Clock } from '../clock.js'
 import type { GrpcCalls } from '../endpoint.js'
 import type { Method } from '../method.js'
 import { VirtualStream, type Encode } from '../virtualStream.js'
@@ -18,15 +19,17 @@ const QUEUED_MAX = 2
  */
 export class WatchStreams {
   readonly #client: GrpcCalls
+  readonly #clock: Clock
   /** Each with its token. Servers check it for every new watch, so a stream with an old one only serves the watches that it has. */
   readonly #shared = new Map<SharedStream, string>()
   #single = 0
 
-  constructor(client: GrpcCalls) {
+  constructor(client: GrpcCalls, clock: Clock) {
     this.#client = client
+    this.#clock = clock
   }
 
-  /** For one watch: the only message that may be written is the request that creates it. */
+  /** For one watch. In a shared stream, which emits no headers, only the request that creates it may be written. */
   open<Request, Response>(
     { path, encode, decode }: Method<Request, Response>,
     metadata: Metadata,
@@ -60,7 +63,9 @@ export class WatchStreams {
     if (ready !== undefined) return ready
     if (usable.length >= SHARED_MAX)
       return usable.reduce((best, other) => (other.queued < best.queued ? other : best))
-    const stream: SharedStream = new SharedStream(this.#client, metadata, () => this.#shared.delete(stream))
+    const stream: SharedStream = new SharedStream(this.#client, metadata, this.#clock, () =>
+      this.#shared.delete(stream),
+    )
     this.#shared.set(stream, token)
     return stream
   }

@@ -17,6 +17,7 @@ import { REGISTRY, type AnyHandler, type AnyStream, type AnyUnary } from '../rpc
 import { commonNameOf } from '../tls/judge.js'
 import type { Caller, CallSpan } from '../tracing/tracing.js'
 import type { AcceptHttp, GrpcFront, GrpcOptions } from './front.js'
+import { headFieldsOf } from './headFields.js'
 import { sendLarge } from './largeCall.js'
 import { statusOf, statusWithOutcome } from './statuses.js'
 
@@ -184,6 +185,7 @@ function streamingCall(
   meta: CallMeta,
   open: typeof openStream,
 ): CallSink {
+  call.headFields = headFieldsOf(rpc)
   const wire: StreamWire = {
     meta,
     decode: input => rpc.request.decode(input as Buffer),

@@ -20,6 +20,7 @@ import { REGISTRY, type AnyStream, type AnyUnary } from '../../rpc/registry.js'
 import { LargeRange } from '../../rpc/largeRange.js'
 import type { Caller } from '../../tracing/tracing.js'
 import type { GrpcFront, GrpcOptions } from '../front.js'
+import { headFieldsOf } from '../headFields.js'
 import { sendLarge } from './largeAnswer.js'
 import { openHttp2 } from './opening.js'
 
@@ -148,7 +149,7 @@ function unaryCall(edge: Edge, rpc: AnyUnary, namesUsers: boolean) {
   }
 }
 
-type Writing = Pick<ServerDuplexStream<Buffer, Buffer>, 'write' | 'emit' | keyof Calling> & {
+type Writing = Pick<ServerDuplexStream<Buffer, Buffer>, 'write' | 'emit' | 'sendMetadata' | keyof Calling> & {
   end: () => void
 }
 
@@ -159,12 +160,15 @@ function streamWire(
   namesUsers: boolean,
   flow: StreamWire['flow'],
 ): StreamWire {
+  let headFields = headFieldsOf(rpc)
   return {
     meta: metaOf(call, namesUsers),
     decode: input => rpc.request.decode(input as Buffer),
     write: (response, taken) => {
       const bytes = asBuffer(rpc.response.encode(response as never))
       edge.metrics.calls.sent(bytes.length)
+      if (headFields !== null) call.sendMetadata(Metadata.fromHttp2Headers(Object.fromEntries(headFields)))
+      headFields = null
       call.write(bytes, taken)
     },
     end: error => {
