@@ -185,3 +185,25 @@ t.test('a removed member that has left the first shard can finish a merge of two
   cluster.until(() => metaOf(first)!.shards.shards.length === 2, 30_000)
   t.equal(cluster.leaderOf(2), leaving)
 })
+
+t.test('a removed member stays while another has yet to apply a split that counts on its vote', async t => {
+  const cluster = new MiniCluster({ oracle: true })
+  cluster.nodesMayEnd = true
+  const [first, slow, leaving] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  cluster.run(1_000)
+  t.equal(cluster.leaderOf(1), first)
+  slow.storeDelay = 4_000
+  reply(cluster.ask(first, write({ kind: 'delete', range: ALL, prevKv: false })))
+  order(first, { kind: 'splitShard', at: utf8('m'), group: null })
+  cluster.until(() => first.state.groups.has(groupId(2)))
+  reply(cluster.ask(first, { kind: 'moveLeader', group: META_GROUP, to: slow.id }))
+  order(first, { kind: 'removeMember', node: leaving.id, strict: false })
+  cluster.until(() => votersIn(cluster) === '1,2')
+  cluster.run(1_000)
+  t.notOk(slow.state.groups.has(groupId(2)), 'the split waits behind the delete')
+  t.strictSame(slow.state.rosterDuty.turnedAway, [])
+  t.equal(leaving.fatal, null)
+  slow.storeDelay = 1
+  cluster.until(() => leaving.fatal !== null, 30_000)
+  t.ok(cluster.ask(first, put('z', 'v')).ok)
+})

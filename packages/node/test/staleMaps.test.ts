@@ -1,8 +1,9 @@
 import t from 'tap'
 import { groupId, pointRange, rangeOp, utf8, type ClientRequest } from '@kvorum/model'
+import { encodeMetaCommand } from '@kvorum/placement'
 import { entriesTo, holdBack, isCommand, type HeldBack } from './heldBack.js'
 import { merge, metaOf, startsAt } from './merges.js'
-import { pairs, put, reply } from './requests.js'
+import { get, pairs, put, reply } from './requests.js'
 import { ledByFirst, puts, revisionOf, type Led } from './threeShards.js'
 
 /** A node whose map lacks a merge asks the merged shard about its left half only. */
@@ -67,4 +68,18 @@ void t.test('a read at an acknowledged revision does not settle for an older que
   cluster.run(5)
   entries.release()
   t.same(pairs(third.resultOf(read)), [`k=2@${revision}`])
+})
+
+void t.test('a range does not end at a split that is applied while it waits', async t => {
+  const { cluster, leader, third } = ledByFirst()
+  const behind = [0, 3].map(group => holdBack(cluster, entriesTo(third.id, group)))
+  for (const key of ['v', 'y']) reply(cluster.ask(leader, put(key, '1')))
+  const command = encodeMetaCommand({ kind: 'splitShard', at: utf8('x'), group: null })
+  reply(cluster.ask(leader, { kind: 'meta', command }))
+  cluster.until(() => startsAt(leader).length === 4)
+  const read = third.request(get({ start: utf8('v'), end: utf8('z') }))
+  cluster.run(50)
+  t.notOk(third.results.has(read))
+  for (const held of behind) held.release()
+  t.match(pairs(third.resultOf(read)), ['v=1', 'y=1'])
 })

@@ -1,16 +1,17 @@
 #!/usr/bin/env node
 import { parseArgs } from 'node:util'
 import { BuiltCopy } from './mutants/builtCopy.js'
+import { isKilledByTest } from './mutants/directedTest.js'
 import { hunt } from './mutants/hunt.js'
 import { MUTANTS } from './mutants/mutantList.js'
 import { SHARD_MUTANTS } from './mutants/shardMutants.js'
 
-const USAGE = `Checks that the simulator finds deliberate bugs. The status is 1 if one survives.
+const USAGE = `Checks that the simulator and the tests find deliberate bugs. The status is 1 if one survives.
 
 npm run mutants -- [flags]
   --id M4      only this mutant; may be repeated
   --seeds N    how many seeds to try for each (default: 200)
-  --fresh      do not try the known seeds first`
+  --fresh      only search with the simulator, without the known seeds and tests`
 
 function main(): number {
   const { values } = parseArgs({
@@ -32,6 +33,10 @@ function main(): number {
   let survivors = 0
   try {
     for (const mutant of wanted) {
+      if (!values.fresh && isKilledByTest(copy, mutant)) {
+        console.log(`${mutant.id} ${mutant.title}: killed by packages/${mutant.test}`)
+        continue
+      }
       const looked = values.fresh ? { ...mutant, seeds: [] } : mutant
       const { seedsToKill, verdict } = hunt(copy, looked, Number(values.seeds))
       if (seedsToKill === null) survivors++

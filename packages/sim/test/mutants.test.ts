@@ -1,5 +1,6 @@
 import t from 'tap'
 import { BuiltCopy } from '#src/mutants/builtCopy.js'
+import { isKilledByTest } from '#src/mutants/directedTest.js'
 import { hunt } from '#src/mutants/hunt.js'
 import { MUTANTS } from '#src/mutants/mutantList.js'
 import { SHARD_MUTANTS } from '#src/mutants/shardMutants.js'
@@ -25,6 +26,13 @@ t.test('the simulator finds them', async t => {
     const { seedsToKill, verdict } = hunt(copy, mutant, mutant.seeds.length)
     t.not(seedsToKill, null, `${mutant.id}: ${verdict}`)
   }
+})
+
+t.test('a test kills a mutant only if it fails because of it', async t => {
+  const mutant = ALL.find(({ id }) => id === 'M45')!
+  t.ok(isKilledByTest(copy, mutant))
+  t.notOk(isKilledByTest(copy, { ...mutant, replacement: mutant.text }))
+  t.notOk(isKilledByTest(copy, { ...mutant, test: 'missing.test.js' }))
 })
 
 t.test('a mutant whose text has gone is noticed', async t => {

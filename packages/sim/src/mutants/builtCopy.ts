@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Mutant, Patch } from './mutant.js'
 
@@ -39,7 +39,7 @@ export class BuiltCopy {
       cpSync(join(source, 'package.json'), join(target, 'package.json'))
       cpSync(join(source, 'dist'), join(target, 'dist'), {
         recursive: true,
-        filter: path => basename(path) !== 'test' && !path.endsWith('.map') && !path.endsWith('.d.ts'),
+        filter: path => !path.endsWith('.map') && !path.endsWith('.d.ts'),
       })
       symlinkSync(target, join(modules, '@kvorum', room))
     }

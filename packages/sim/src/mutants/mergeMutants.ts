@@ -26,7 +26,8 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'takeSession(entry, session);',
     replacement: ';',
     profile: 'merges',
-    seeds: [13],
+    seeds: [],
+    test: 'node/dist/test/merge.test.js',
   },
   {
     id: 'M70',
@@ -80,7 +81,8 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'mustAskHome(turn.state, group, call)',
     replacement: 'false',
     profile: 'resends',
-    seeds: [41],
+    seeds: [],
+    test: 'node/dist/test/sessionRaces.test.js',
   },
   {
     id: 'M78',

@@ -28,7 +28,9 @@ export interface Mutant extends Patch {
   readonly virtualSeconds?: number
   /** Seeds that were seen to kill it; tried first. */
   readonly seeds: readonly number[]
-  /** What those seeds find broken; another verdict may be the seed's own, and is compared with a run without the mistake. */
+  /** Below packages/: a built test that kills it. For those that few seeds find, since any change in timing can spoil a seed. */
+  readonly test?: `${string}.test.js`
+  /** What the seeds find broken; another verdict may be the seed's own, and is compared with a run without the mistake. */
   readonly breaks?: `I${number}` | typeof BY_ITSELF
 }
 

@@ -81,7 +81,8 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     profile: 'members',
-    seeds: [75],
+    seeds: [],
+    test: 'raft/dist/test/paper.test.js',
     breaks: 'I12',
   },
   {
@@ -249,7 +250,8 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'swarm',
     draw: 3,
-    seeds: [24],
+    seeds: [],
+    test: 'node/dist/test/alarms.test.js',
     breaks: 'I50',
   },
   {

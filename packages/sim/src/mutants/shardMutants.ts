@@ -138,7 +138,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     profile: 'moves',
     draw: 7,
     virtualSeconds: 5,
-    seeds: [29],
+    seeds: [],
+    test: 'node/dist/test/staleMaps.test.js',
     breaks: 'I39',
   },
   {
@@ -183,7 +184,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 7,
-    seeds: [1],
+    seeds: [],
+    test: 'placement/dist/test/revisionLeader.test.js',
     breaks: 'I30',
   },
   {
@@ -303,7 +305,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'search.missed.push(...missed);',
     replacement: '',
     profile: 'shards',
-    seeds: [7],
+    seeds: [],
+    test: 'machine/dist/test/sharedHistory.test.js',
     breaks: 'I62',
   },
   {
@@ -349,7 +352,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'stampedFirst(proposing)',
     replacement: 'proposing',
     profile: 'faultless',
-    seeds: [430001],
+    seeds: [],
+    test: 'node/dist/test/lateRevision.test.js',
   },
   {
     id: 'M86',
@@ -358,7 +362,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: 'mapChanged: hasRunBefore',
     replacement: 'mapChanged: false',
     profile: 'merges',
-    seeds: [430005],
+    seeds: [],
+    test: 'node/dist/test/joiningAgain.test.js',
   },
   {
     id: 'M87',
@@ -368,7 +373,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'raft.commit < (splits',
     profile: 'handovers',
     draw: 13,
-    seeds: [14],
+    seeds: [],
+    test: 'node/dist/test/leaving.test.js',
   },
   {
     id: 'M88',
@@ -378,7 +384,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '&& false',
     profile: 'pairMerges',
     draw: 13,
-    seeds: [123],
+    seeds: [],
+    test: 'node/dist/test/leaving.test.js',
   },
   {
     id: 'M89',
@@ -398,7 +405,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false && names(',
     profile: 'fewReplicas',
     draw: 13,
-    seeds: [5251],
+    seeds: [],
+    test: 'node/dist/test/leaving.test.js',
   },
   {
     id: 'M91',
