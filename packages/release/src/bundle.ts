@@ -20,6 +20,9 @@ const WHOLE = 'server'
 /** The global `Buffer` is a getter, which V8 calls for every use. */
 const LOCAL_BUFFER = `const { Buffer } = require('node:buffer');`
 
+/** A getter, because the client does not need it, and there is no `__filename` once a program bundles it into an ES module. */
+const OWN_FILE = `const ownFile = { get url() { return require('node:url').pathToFileURL(__filename).href } };`
+
 /** What the server loads only where it is switched on: a file of its own, by the name that the code has for it. */
 const ON_DEMAND = 'openTelemetry'
 
@@ -56,8 +59,9 @@ export async function bundle(root: string, out: string): Promise<readonly string
     // In place of `import()`, for which Node.js would start another loader.
     supported: { 'dynamic-import': false },
     external: OUTSIDE,
-    define: { 'import.meta.url': 'ownUrl' },
-    banner: { js: `const ownUrl = require('node:url').pathToFileURL(__filename).href;` },
+    // If webpack finds a library's AMD wrapper in a file, it takes that library's exports for those of the whole file.
+    define: { 'import.meta.url': 'ownFile.url', define: 'undefined' },
+    banner: { js: OWN_FILE },
     metafile: true,
     write: false,
     legalComments: 'none',
@@ -127,7 +131,7 @@ const WORKERS: Readonly<Record<string, string>> = {
 
 const workersIn = (files: readonly OutputFile[]): string[] =>
   files.flatMap(({ text }) =>
-    [...text.matchAll(/new URL\("\.\/([\w.]+\.js)", ownUrl\)/g)].map(([, name]) => name!),
+    [...text.matchAll(/new URL\("\.\/([\w.]+\.js)", ownFile\.url\)/g)].map(([, name]) => name!),
   )
 
 function unknownWorker(name: string): never {

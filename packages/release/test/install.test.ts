@@ -19,11 +19,11 @@ t.test('packed, and installed into an empty folder', async t => {
   t.notMatch(there.join('\n'), /\.ts$(?<!\.d\.ts)|\b(src|test)\b/m, 'neither sources nor tests')
   for (const name of ['README.md', 'LICENSE', 'dist/LICENSES', 'dist/client.d.ts'])
     t.ok(there.includes(name), name)
-  for (const name of there.filter(file => file.endsWith('.cjs')))
-    t.ok(
-      isAscii(readFileSync(join(folder, 'node_modules/kvorum', name))),
-      `${name} is ASCII, which takes half the memory`,
-    )
+  for (const name of there.filter(file => file.endsWith('.cjs'))) {
+    const code = readFileSync(join(folder, 'node_modules/kvorum', name))
+    t.ok(isAscii(code), `${name} is ASCII, which takes half the memory`)
+    t.notOk(code.includes('define.amd'), `${name} has no AMD wrapper, which would mislead webpack`)
+  }
   writeFileSync(join(folder, 'odd.yaml'), 'name: n\nnonsense: 1\n')
   const odd = await run(
     folder,
