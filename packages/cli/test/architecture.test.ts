@@ -111,6 +111,8 @@ const SNIPPETS: readonly (readonly [string, string, string, RegExp | null])[] = 
   ['server', 'a.ts', `const x: any = 1`, /"any"/],
   ['server', 'a.ts', `const x = y as any`, /"any"/],
   ['server', 'a.ts', `const x = y as unknown // not any`, null],
+  ['server', 'a.ts', `const x = y instanceof Error`, /use isError/],
+  ['server', 'a.ts', `const x = y instanceof StartError`, null],
   ['server', 'a.ts', `export default 1`, /default export/],
   ['server', 'a.ts', `export default function f() {}`, /default export/],
   ['server', 'a.ts', `const x = 1\nexport { x as default }`, /default export/],

@@ -1,5 +1,5 @@
 import { status as Status, type ServiceError } from '@grpc/grpc-js'
-import type { ErrorCode, Outcome } from '@kvorum/model'
+import { isError, type ErrorCode, type Outcome } from '@kvorum/model'
 import { ERRORS, OUTCOME_HEADER } from '@kvorum/protocol'
 import { KvorumError, notConnected, type KvorumErrorCode } from './error.js'
 
@@ -118,4 +118,4 @@ function likelyOutcome(grpcStatus: number, refusal: ErrorCode | null): Outcome {
 }
 
 export const isServiceError = (error: unknown): error is ServiceError =>
-  error instanceof Error && 'code' in error && typeof error.code === 'number' && 'details' in error
+  isError(error) && 'code' in error && typeof error.code === 'number' && 'details' in error

@@ -1,4 +1,4 @@
-import { fromUtf8 } from '@kvorum/model'
+import { fromUtf8, isError } from '@kvorum/model'
 import { invalid, KvorumError } from './error.js'
 import type { Bytes } from './keys.js'
 import { shown } from './numbers.js'
@@ -55,7 +55,7 @@ export function decoded<Value>(codec: Codec<Value>, name: string, stored: Uint8A
   try {
     return codec.decode(stored)
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = isError(error) ? error.message : String(error)
     throw new KvorumError('ERR_KV_VALUE_INVALID', `the value of ${name} cannot be read: ${reason}`, {
       cause: error,
     })

@@ -1,4 +1,5 @@
 import { status as Status } from '@grpc/grpc-js'
+import { isError } from '@kvorum/model'
 import type { Target } from './endpoint.js'
 import { KvorumError } from './error.js'
 
@@ -63,7 +64,7 @@ export class CallSpan {
         'error.type': code,
         ...(grpcStatus === null ? {} : { 'rpc.grpc.status_code': grpcStatus }),
       })
-      span.setStatus({ code: 2, message: error instanceof Error ? error.message : code })
+      span.setStatus({ code: 2, message: isError(error) ? error.message : code })
     }
     span.end()
   }

@@ -128,7 +128,8 @@ export class MessageReader implements BodyReader {
     try {
       return decompress(message, { maxOutputLength: this.#bytesMax })
     } catch (error) {
-      if (error instanceof RangeError) return tooLarge(this.#bytesMax + 1, this.#bytesMax)
+      if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE')
+        return tooLarge(this.#bytesMax + 1, this.#bytesMax)
       return broken(`a message is not compressed with ${this.#encoding}, as its call says`)
     }
   }

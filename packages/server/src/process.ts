@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { isError } from '@kvorum/model'
 import type { ServerConfig } from './config/config.js'
 import { loadConfig } from './config/load.js'
 import { Ending, FAILED } from './ending.js'
@@ -77,8 +78,7 @@ function openLog({
   }
 }
 
-const describe = (error: unknown): string =>
-  error instanceof Error ? (error.stack ?? error.message) : String(error)
+const describe = (error: unknown): string => (isError(error) ? (error.stack ?? error.message) : String(error))
 
 /** The thread pool is shared by fsync, the state store and name lookups, and is sized before Node starts. */
 function adviseThreads(logger: Logger): void {

@@ -2,7 +2,7 @@ import { constants, fdatasync, write } from 'node:fs'
 import { open, readdir, rename, stat, unlink } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
-import { unreachable } from '@kvorum/model'
+import { isError, unreachable } from '@kvorum/model'
 import { DiskError } from './disk.js'
 import type { Disk, DiskFile, DiskOp } from './disk.js'
 import { OneAtATime } from './oneAtATime.js'
@@ -302,10 +302,10 @@ async function readFully(handle: FileHandle, offset: number, length: number): Pr
 }
 
 const codeOf = (error: unknown): string =>
-  error instanceof Error && 'code' in error ? String(error.code) : 'EUNKNOWN'
+  isError(error) && 'code' in error ? String(error.code) : 'EUNKNOWN'
 
 function asDiskError(error: unknown, operation: DiskError['operation'], file: string): DiskError {
   if (error instanceof DiskError) return error
-  const errno = error instanceof Error && 'errno' in error ? Number(error.errno) : 0
+  const errno = isError(error) && 'errno' in error ? Number(error.errno) : 0
   return new DiskError(codeOf(error), errno, operation, file, { cause: error })
 }

@@ -1,8 +1,10 @@
+import { isError } from '@kvorum/model'
+
 const LINES_SHOWN = 20
 
 /** The same error, which now says how to have it again, and what happened before it. */
 export function named(thrown: unknown, seed: number, seconds: number, history: readonly string[]): unknown {
-  const error = thrown instanceof Error ? thrown : new Error(String(thrown), { cause: thrown })
+  const error = isError(thrown) ? thrown : new Error(String(thrown), { cause: thrown })
   const before = history.slice(-LINES_SHOWN).map(line => `  ${line}`)
   const { message, stack } = error
   const told = [`${message}\nsimulated with seed ${seed}, until ${seconds.toFixed(6)} s:`, ...before].join(

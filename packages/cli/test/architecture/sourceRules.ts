@@ -23,7 +23,10 @@ export function checkSource(file: SourceFile, dependencies: readonly string[]): 
     checkImport(file, one, dependencies).map(what => at(one.line, what)),
   )
   walk(source, node => {
-    const what = formProblem(node) ?? (isDeterministic(file.room, file.path) ? impurity(node) : undefined)
+    const what =
+      formProblem(node) ??
+      contextProblem(file, node) ??
+      (isDeterministic(file.room, file.path) ? impurity(node) : undefined)
     if (what !== undefined) problems.push(at(lineOf(source, node), what))
   })
   const lines = file.text.split('\n').length - 1
@@ -78,6 +81,19 @@ function formProblem(node: ts.Node): string | undefined {
   if (node.kind === ts.SyntaxKind.DefaultKeyword && !ts.isDefaultClause(node.parent))
     return 'a default export has no name; use a named one'
   return undefined
+}
+
+/** They never run inside a user's program. */
+const OWN_PROCESSES = ['cli', 'bench']
+
+function contextProblem({ room }: SourceFile, node: ts.Node): string | undefined {
+  if (OWN_PROCESSES.includes(room) || USERS.includes(room) || !ts.isBinaryExpression(node)) return undefined
+  const { operatorToken, right } = node
+  return operatorToken.kind === ts.SyntaxKind.InstanceOfKeyword &&
+    ts.isIdentifier(right) &&
+    right.text === 'Error'
+    ? 'under Jest, the errors of Node.js are not instances of Error; use isError'
+    : undefined
 }
 
 /** Globals through which time, chance or the process would enter. */

@@ -1,4 +1,5 @@
 import type { AddressInfo } from 'node:net'
+import { isArrayBuffer } from 'node:util/types'
 import { Worker } from 'node:worker_threads'
 import type { ClientPlace } from '../config/urls.js'
 import type { Port, PortOptions, PortTargets } from '../edge/port.js'
@@ -31,7 +32,7 @@ export class ConnectionThread {
     this.#link = new Link(worker, flush => process.nextTick(flush))
     this.#exited = new Promise(resolve => worker.once('exit', () => resolve()))
     worker.on('message', (message: Report | ArrayBuffer) =>
-      message instanceof ArrayBuffer ? this.#link.receive(message) : this.#hear(message),
+      isArrayBuffer(message) ? this.#link.receive(message) : this.#hear(message),
     )
     worker.on('error', error => {
       for (const port of this.#ports) port.bound?.reject(error)

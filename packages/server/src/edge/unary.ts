@@ -1,6 +1,7 @@
 import { performance } from 'node:perf_hooks'
 import {
   createStageTimes,
+  isError,
   MalformedError,
   ok,
   refuse,
@@ -142,7 +143,7 @@ export const isTooLong = (error: unknown): boolean =>
 /** The one place where something caught becomes one of our errors. */
 export function failure(edge: Edge, rpc: string, error: unknown): { ok: false; error: KvError } {
   if (error instanceof MalformedError) return refuse('malformed', { detail: error.message })
-  edge.logger.error({ rpc, error: error instanceof Error ? error.stack : String(error) }, 'a handler failed')
+  edge.logger.error({ rpc, error: isError(error) ? error.stack : String(error) }, 'a handler failed')
   return refuse('internal', { outcome: 'unknown' })
 }
 

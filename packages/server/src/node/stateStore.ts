@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { LIMITS, type KvNode } from '@kvorum/model'
+import { isError, LIMITS, type KvNode } from '@kvorum/model'
 import { META_ROW } from '@kvorum/placement'
 import {
   checkUnused,
@@ -134,7 +134,7 @@ async function readAs(level: LevelEngine, encryption: StoreEncryption | null): P
 
 /** Whether the store itself says that its files are not what it wrote. */
 export function isDamage(error: unknown): boolean {
-  if (!(error instanceof Error)) return false
+  if (!isError(error)) return false
   if (error instanceof EngineError && error.code === 'corrupt') return true
   const { code } = error as NodeJS.ErrnoException
   // One of its files names another that is not there.
@@ -144,7 +144,7 @@ export function isDamage(error: unknown): boolean {
 
 /** LevelDB's own words name the file. */
 export function firstCause(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
+  if (!isError(error)) return String(error)
   return error.cause === undefined ? error.message : firstCause(error.cause)
 }
 

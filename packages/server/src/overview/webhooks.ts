@@ -1,5 +1,5 @@
 import { unescape } from 'node:querystring'
-import type { ClusterReport, Finding, KvNode } from '@kvorum/model'
+import { isError, type ClusterReport, type Finding, type KvNode } from '@kvorum/model'
 import type { Logger } from '../logging.js'
 import { nameOf } from './diagnosis.js'
 import type { Overview } from './overview.js'
@@ -220,7 +220,7 @@ class Target {
       return response.ok ? null : `status ${response.status}`
     } catch (error) {
       const { message, cause } = error as Error
-      return cause instanceof Error ? cause.message : message
+      return isError(cause) ? cause.message : message
     } finally {
       clearTimeout(late)
       this.#closed.signal.removeEventListener('abort', end)

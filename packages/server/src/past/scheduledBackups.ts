@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { isError } from '@kvorum/model'
 import {
   checkCluster,
   fileNameOf,
@@ -92,7 +93,7 @@ export class ScheduledBackups {
       return this.#plan.everyMs
     } catch (error) {
       if (this.#gone.signal.aborted) return 0
-      const reason = error instanceof Error ? error.message : String(error)
+      const reason = isError(error) ? error.message : String(error)
       logger.warn({ reason }, 'The backup failed and will be retried')
       return Math.min(AGAIN_MS, this.#plan.everyMs)
     }

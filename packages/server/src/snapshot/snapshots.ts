@@ -1,6 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import {
   HeldStateLost,
+  isError,
   LIMITS,
   ok,
   refuse,
@@ -139,7 +140,7 @@ export class Snapshots {
     if (error instanceof CompactedError)
       return refuse('compacted', { compactRevision: error.compactRevision })
     if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return NO_ROOM
-    this.#logger.error({ error: error instanceof Error ? error.stack : String(error) }, 'a snapshot failed')
+    this.#logger.error({ error: isError(error) ? error.stack : String(error) }, 'a snapshot failed')
     return error instanceof CorruptRecordError ? refuse('corrupt') : refuse('internal')
   }
 }

@@ -1,16 +1,16 @@
+import { isError } from '@kvorum/model'
 import { EngineError } from '../engine.js'
 
 export const reasonOf = (error: unknown): string => {
-  if (!(error instanceof Error)) return 'unknown error'
+  if (!isError(error)) return 'unknown error'
   const { cause } = error
-  const code = cause instanceof Error && 'code' in cause ? cause.code : 'code' in error ? error.code : null
+  const code = isError(cause) && 'code' in cause ? cause.code : 'code' in error ? error.code : null
   return typeof code === 'string' ? code : 'unknown error'
 }
 
 /** LevelDB has one code for all errors of the system, and only its text tells them apart. */
 const isDiskFull = (error: unknown): boolean =>
-  error instanceof Error &&
-  (/no space left on device|quota exceeded/i.test(error.message) || isDiskFull(error.cause))
+  isError(error) && (/no space left on device|quota exceeded/i.test(error.message) || isDiskFull(error.cause))
 
 export function ioError(what: 'written' | 'read', error: unknown): EngineError {
   if (error instanceof EngineError) return error
