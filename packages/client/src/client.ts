@@ -261,6 +261,11 @@ export class KvorumClient extends Keyspace {
     await this.#keepAlive.close()
   }
 
+  /** Begins to close the client, whose calls then name the failure of its node. @internal */
+  closeBecause(failure: Error): void {
+    this.#transport.close(failure)
+  }
+
   /** The signal may outlive the client, and must not keep it in memory. @internal */
   closeOnAbort(signal: AbortSignal): void {
     const follower: Follower = { abort: () => void this.close() }

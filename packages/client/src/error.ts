@@ -50,8 +50,14 @@ export class KvorumError extends Error {
   }
 }
 
-export const closedError = (outcome: Outcome = 'notApplied'): KvorumError =>
-  new KvorumError('ERR_KV_CLOSED', 'the client is closed', { outcome })
+/** `cause`: the failure of the embedded node that the client belongs to. */
+export const closedError = (outcome: Outcome = 'notApplied', cause?: Error): KvorumError =>
+  cause === undefined
+    ? new KvorumError('ERR_KV_CLOSED', 'the client is closed', { outcome })
+    : new KvorumError('ERR_KV_CLOSED', `the client is closed because its node failed: ${cause.message}`, {
+        outcome,
+        cause,
+      })
 
 export const isClosedError = (error: unknown): boolean =>
   error instanceof KvorumError && error.code === 'ERR_KV_CLOSED'

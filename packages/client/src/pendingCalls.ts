@@ -42,7 +42,7 @@ export class PendingCalls {
   readonly #max: number
   readonly #calls = new IdMap<Running>()
   #last = 0
-  #closed = false
+  #closed: { readonly cause: Error | undefined } | null = null
 
   constructor(max: number) {
     this.#max = max
@@ -50,7 +50,7 @@ export class PendingCalls {
 
   /** Rejects with the signal's reason as soon as it is aborted, whatever the task is waiting for. */
   run<Value>(signal: AbortSignal | undefined, task: (call: PendingCall) => Promise<Value>): Promise<Value> {
-    if (this.#closed) return Promise.reject(closedError())
+    if (this.#closed !== null) return Promise.reject(closedError('notApplied', this.#closed.cause))
     if (signal?.aborted === true) return Promise.reject(signal.reason as Error)
     if (this.#calls.size >= this.#max) {
       const text = `${this.#max} calls are already in flight; retry later or raise inFlightMax`
@@ -80,9 +80,9 @@ export class PendingCalls {
     })
   }
 
-  close(): void {
-    this.#closed = true
+  close(cause?: Error): void {
+    this.#closed = { cause }
     for (const [, call] of this.#calls.entries())
-      call.abort(closedError(call.mayHaveEffect ? 'unknown' : 'notApplied'))
+      call.abort(closedError(call.mayHaveEffect ? 'unknown' : 'notApplied', cause))
   }
 }

@@ -118,11 +118,11 @@ export class Transport {
     return this.#closing.signal
   }
 
-  close(): void {
+  close(cause?: Error): void {
     if (this.closed) return
     this.#asides.close()
-    this.#closing.abort(closedError())
-    this.#pending.close()
+    this.#closing.abort(closedError('notApplied', cause))
+    this.#pending.close(cause)
     this.#signIn.close()
     this.#ways?.close()
     this.#endpoints.close()

@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { KvorumError, type Logger } from '@kvorum/client'
 import {
   checkLogger,
@@ -116,7 +116,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
     }),
   )
   const temporary = options.directory === undefined ? temporaryFolder() : null
-  const folder = options.directory ?? temporary!
+  const folder = resolve(options.directory ?? temporary!)
   const starts = configs.map(config => () => {
     const own = { ...config, dataDir: join(folder, config.name) }
     return new EmbeddedNode(own, logger, network, null).start()

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { KvorumClient, KvorumError, type Logger } from '@kvorum/client'
 import { unknownOption } from '@kvorum/model'
@@ -71,9 +71,9 @@ export class EmbeddedNode {
       { endpoints: 'this-process' },
       new Map([['this process', () => this.#running?.calls ?? null]]),
     )
-    this.closed = new Promise((resolve, reject) => {
-      this.#tellClosed = resolve
-      this.#tellFailed = reject
+    this.closed = new Promise((closed, failed) => {
+      this.#tellClosed = closed
+      this.#tellFailed = failed
     })
     // Whoever does not ask hears of it by the calls that fail.
     this.closed.catch(() => undefined)
@@ -140,7 +140,9 @@ export class EmbeddedNode {
 
   #fail(reason: string): void {
     this.#logger.fatal({ reason }, 'this node cannot go on')
-    this.#tellFailed(new KvorumError('ERR_KV_NODE_FAILED', reason))
+    const failure = new KvorumError('ERR_KV_NODE_FAILED', reason)
+    this.#tellFailed(failure)
+    this.db.closeBecause(failure)
     void this.close().catch(() => undefined)
   }
 
@@ -188,6 +190,7 @@ export function configOf(flags: Flags): ServerConfig {
     argv: Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
     environment: {},
     readFile: path => readFileSync(path),
+    relativeTo: process.cwd(),
   })
   if (outcome.kind !== 'run')
     throw new KvorumError(
@@ -198,6 +201,8 @@ export function configOf(flags: Flags): ServerConfig {
   const isSet = (name: FlagName): boolean => name in flags || given.includes(name)
   return {
     ...config,
+    // Its default is relative.
+    dataDir: resolve(config.dataDir),
     listenClient: isSet('listen-client-urls') ? config.listenClient : [],
     listenPeer: isSet('listen-peer-urls') ? config.listenPeer : [],
   }

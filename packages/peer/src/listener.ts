@@ -138,7 +138,8 @@ export class Listener {
     server.on('connection', socket => this.#admit(socket))
     return new Promise((resolve, reject) => {
       server.once('error', reject)
-      server.listen({ backlog: BACKLOG, ...place }, () => {
+      // Otherwise nodes in the workers of node:cluster would share the port, each with its own data.
+      server.listen({ backlog: BACKLOG, exclusive: true, ...place }, () => {
         server.off('error', reject)
         // Failing accepts (no file descriptors) must not end the process; clients see a refused connection.
         server.on('error', error => this.#options.onFailure('listener', error.message))

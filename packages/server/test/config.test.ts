@@ -3,7 +3,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LIMITS } from '@kvorum/model'
 import t from 'tap'
-import { clusterIdOf, FLAG_NAMES, helpText, leaseTtlMin, memberIdOf, nodeSetup, SILENT } from '@kvorum/server'
+import {
+  clusterIdOf,
+  FLAG_NAMES,
+  helpText,
+  leaseTtlMin,
+  loadConfig,
+  memberIdOf,
+  nodeSetup,
+  SILENT,
+} from '@kvorum/server'
 import { prepareDataDirectory } from '#src/dataDirectory.js'
 import { load, refusal, run } from './configuration.js'
 import { configOf } from './harness.js'
@@ -356,4 +365,15 @@ t.test('a retention of 6M is refused: it may mean months', async t => {
     '--backup-interval=6M',
   ])
     t.equal(load([flag]).kind, 'run', flag)
+})
+
+t.test('paths can be made absolute; those that are not set stay empty', async t => {
+  const argv = ['--data-dir=/data', '--backup-dirs=backups', '--encryption-key-file=../keys']
+  const outcome = loadConfig({ argv, environment: {}, readFile: () => '', relativeTo: '/srv/app' })
+  if (outcome.kind !== 'run') throw new Error('the flags were refused')
+  const { dataDir, walDir, encryptionKeyFile, backups } = outcome.config
+  t.strictSame(
+    [dataDir, walDir, encryptionKeyFile, backups?.directories],
+    ['/data', '', '/srv/keys', ['/srv/app/backups']],
+  )
 })

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { ETCD_API_VERSION, KVORUM_VERSION } from '@kvorum/model'
 import { parseCommandLine } from './argv.js'
 import type { ServerConfig } from './config.js'
@@ -16,6 +17,8 @@ export interface ConfigSources {
   readonly environment: Environment
   /** Reads a file, as bytes or as the text that they are; may throw. */
   readonly readFile: (path: string) => string | Uint8Array
+  /** Makes the paths of files and directories absolute, for a process whose working directory may change. */
+  readonly relativeTo?: string
 }
 
 export type ConfigOutcome =
@@ -50,7 +53,7 @@ export function loadConfig(sources: ConfigSources): ConfigOutcome {
     const told = caveat?.(text) ?? null
     if (told !== null) warnings.push(`--${name} ${told}.`)
   }
-  const config = values.ok ? validate(values.value) : values
+  const config = values.ok ? validate(withAbsolutePaths(values.value, sources.relativeTo)) : values
   const given = [...settings.value.keys()]
   return config.ok
     ? { kind: 'run', config: config.value, warnings: [...warnings, ...doubtsAbout(config.value)], given }
@@ -108,6 +111,18 @@ function parseValues(settings: RawSettings): Parsed<FlagValues> {
     values[name] = value.value
   }
   return accepted(values as FlagValues)
+}
+
+function withAbsolutePaths(values: FlagValues, base: string | undefined): FlagValues {
+  if (base === undefined) return values
+  const absolute = (path: string): string => (path === '' ? '' : resolve(base, path))
+  const changed: Record<FlagName, unknown> = { ...values }
+  for (const name of FLAG_NAMES) {
+    const { argument } = FLAGS[name]
+    if (argument === 'file' || argument === 'dir') changed[name] = absolute(values[name] as string)
+    if (argument === 'dirs') changed[name] = (values[name] as readonly string[]).map(absolute)
+  }
+  return changed as FlagValues
 }
 
 /** What is right, and hardly meant. */

@@ -44,12 +44,14 @@ export class DnsListener {
     tcp.maxConnections = this.#bounds.connectionsMax
     this.#servers.push(tcp)
     await new Promise<void>((resolve, reject) =>
-      tcp.once('error', reject).listen({ host, port, ipv6Only: true }, resolve),
+      tcp.once('error', reject).listen({ host, port, ipv6Only: true, exclusive: true }, resolve),
     )
     const bound = (tcp.address() as { readonly port: number }).port
     const udp = createSocket({ type: isIP(host) === 6 ? 'udp6' : 'udp4', ipv6Only: isIP(host) === 6 })
     this.#servers.push(udp)
-    await new Promise<void>((resolve, reject) => udp.once('error', reject).bind(bound, host, resolve))
+    await new Promise<void>((resolve, reject) =>
+      udp.once('error', reject).bind({ port: bound, address: host, exclusive: true }, resolve),
+    )
     // What goes wrong with one question is no matter for the others.
     for (const server of [tcp, udp]) server.removeAllListeners('error').on('error', () => {})
     udp.on('message', (message, from) => void this.#reply(udp, message, from.port, from.address))
