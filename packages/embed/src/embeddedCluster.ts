@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { KvorumError, type Logger } from '@kvorum/client'
+import { KvorumError, type AuthOptions, type Logger } from '@kvorum/client'
 import {
   checkLogger,
   checkNames,
@@ -22,6 +22,8 @@ export interface ClusterOptions {
   /** Server flags, applied to every node; see NodeOptions. */
   readonly flags?: Flags
   readonly logger?: Logger
+  /** The user that each node's `db` signs in as, once authentication is enabled. */
+  readonly auth?: AuthOptions
 }
 
 /** A cluster of nodes in this process, for testing how a program behaves when a node goes down. */
@@ -91,7 +93,7 @@ export class EmbeddedCluster {
  * rejects.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
-  checkNames('startCluster', options, ['nodes', 'directory', 'flags', 'logger'])
+  checkNames('startCluster', options, ['nodes', 'directory', 'flags', 'logger', 'auth'])
   const { nodes: count = 3, flags = {}, logger } = options
   checkLogger(logger)
   if (!Number.isInteger(count) || count < 1)
@@ -117,9 +119,9 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
   )
   const temporary = options.directory === undefined ? temporaryFolder() : null
   const folder = resolve(options.directory ?? temporary!)
-  const starts = configs.map(config => () => {
+  const starts = configs.map(config => async () => {
     const own = { ...config, dataDir: join(folder, config.name) }
-    return new EmbeddedNode(own, logger, network, null).start()
+    return new EmbeddedNode(own, options, network, null).start()
   })
   const started = await Promise.allSettled(starts.map(start => start()))
   const nodes = started.flatMap(each => (each.status === 'fulfilled' ? [each.value] : []))

@@ -4,7 +4,7 @@ import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { inspect } from 'node:util'
-import { KvorumClient, KvorumError, type Logger } from '@kvorum/client'
+import { KvorumClient, KvorumError, type AuthOptions, type Logger } from '@kvorum/client'
 import { unknownOption } from '@kvorum/model'
 import {
   createClusterNode,
@@ -34,6 +34,8 @@ export interface NodeOptions {
   readonly flags?: Flags
   /** Compatible with pino. Default: nothing is logged. */
   readonly logger?: Logger
+  /** The user that `db` signs in as, once authentication is enabled. */
+  readonly auth?: AuthOptions
 }
 
 /** A server that runs in this process. If it fails, the process keeps running; see `closed`. */
@@ -59,7 +61,7 @@ export class EmbeddedNode {
   /** @internal */
   constructor(
     config: ServerConfig,
-    logger: Logger | undefined,
+    { logger, auth }: Pick<NodeOptions, 'logger' | 'auth'>,
     network: MemoryNetwork,
     temporary: string | null,
   ) {
@@ -68,7 +70,7 @@ export class EmbeddedNode {
     this.#network = network
     this.#temporary = temporary
     this.db = new KvorumClient(
-      { endpoints: 'this-process' },
+      { endpoints: 'this-process', ...(auth === undefined ? {} : { auth }) },
       new Map([['this process', () => this.#running?.calls ?? null]]),
     )
     this.closed = new Promise((closed, failed) => {
@@ -243,15 +245,20 @@ export function checkNames<Options extends object>(
  * ERR_KV_INVALID_ARGUMENT if the options or flags are invalid.
  */
 export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode> {
-  checkNames('startNode', options, ['dataDir', 'flags', 'logger'])
+  checkNames('startNode', options, ['dataDir', 'flags', 'logger', 'auth'])
   const { flags = {}, logger, dataDir } = options
   checkLogger(logger)
   const config = configOf({ ...flags, ...(dataDir === undefined ? {} : { 'data-dir': dataDir }) })
   const isTold = dataDir !== undefined || 'data-dir' in flags || 'config-file' in flags
-  if (isTold) return new EmbeddedNode(config, logger, new MemoryNetwork(), null).start()
+  if (isTold) return new EmbeddedNode(config, options, new MemoryNetwork(), null).start()
   const temporary = temporaryFolder()
   const ofItsOwn = { ...config, dataDir: join(temporary, 'data') }
-  return new EmbeddedNode(ofItsOwn, logger, new MemoryNetwork(), temporary).start()
+  try {
+    return await new EmbeddedNode(ofItsOwn, options, new MemoryNetwork(), temporary).start()
+  } catch (error) {
+    await rm(temporary, { recursive: true, force: true })
+    throw error
+  }
 }
 
 /** @internal */

@@ -232,3 +232,18 @@ t.test('a logger without methods is refused before a node calls it', async t => 
   await t.rejects(startNode(options), refused)
   await t.rejects(startCluster(options), refused)
 })
+
+t.test('with a user, the client of a node works before and after authentication is enabled', async t => {
+  const auth = { username: 'root', password: 'secret' }
+  await using cluster = await startCluster({ auth })
+  const { users } = cluster.db
+  await users.addRole('root')
+  await users.add('root', { password: 'secret', roles: ['root'] })
+  await users.enable()
+  await cluster.db.put('k', 'v')
+  for (const { db } of [await cluster.restart(1), cluster.nodes[2]!])
+    t.equal((await db.get('k'))?.text(), 'v')
+  const invalid = { auth: { username: 'root', password: undefined as never } }
+  await t.rejects(startNode(invalid), { code: 'ERR_KV_INVALID_ARGUMENT' })
+  await t.rejects(startCluster(invalid), { code: 'ERR_KV_INVALID_ARGUMENT' })
+})
