@@ -35,6 +35,9 @@ async function startBalancer(t: Test, argv: readonly string[]): Promise<Program>
   return program
 }
 
+/** Without the requests that HAProxy has merely sent to another member, which are most of its log. */
+const troublesIn = (log: string): string[] => log.split('\n').filter(line => !line.includes(' ---- '))
+
 /** It takes connections and answers nothing, health checks either. */
 async function stuckMember(
   t: Test,
@@ -77,6 +80,7 @@ for (const [name, argv] of Object.entries(BALANCERS))
     const others = members.filter(member => member !== first)
     if (name === 'HAProxy') await stuckMember(t, balancer, others, traffic)
 
+    const from = balancer.log.length
     for (const { server } of members) {
       t.equal(await server.stop('SIGTERM'), 0)
       await traffic.progress(100)
@@ -85,7 +89,7 @@ for (const [name, argv] of Object.entries(BALANCERS))
     }
     const stopped = traffic.failures.splice(0)
     report(t, 'each member stopped and started', stopped)
-    t.strictSame(stopped, [], 'nobody notices')
+    t.strictSame(stopped, [], 'nobody notices', { balancer: troublesIn(balancer.log.slice(from)) })
 
     await traffic.stop()
     t.strictSame(traffic.lost, [], 'everybody reads what he has written')
