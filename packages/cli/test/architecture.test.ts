@@ -112,6 +112,7 @@ const SNIPPETS: readonly (readonly [string, string, string, RegExp | null])[] = 
   ['server', 'a.ts', `const x = y as any`, /"any"/],
   ['server', 'a.ts', `const x = y as unknown // not any`, null],
   ['server', 'a.ts', `const x = y instanceof Error`, /use isError/],
+  ['client', 'a.ts', `const x = y instanceof Promise`, /use isPromise/],
   ['server', 'a.ts', `const x = y instanceof StartError`, null],
   ['server', 'a.ts', `export default 1`, /default export/],
   ['server', 'a.ts', `export default function f() {}`, /default export/],

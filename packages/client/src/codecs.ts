@@ -1,5 +1,6 @@
 import { fromUtf8, isError } from '@kvorum/model'
 import { invalid, KvorumError } from './error.js'
+import { isPromise } from './isPromise.js'
 import type { Bytes } from './keys.js'
 import { shown } from './numbers.js'
 
@@ -35,7 +36,7 @@ export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> =>
 
 /** JSON.stringify writes these as {}, whatever they hold. */
 function checkNothingIsLost(value: unknown): void {
-  if (value instanceof Promise) throw invalid(`the value cannot be serialized as JSON: it is ${shown(value)}`)
+  if (isPromise(value)) throw invalid(`the value cannot be serialized as JSON: it is ${shown(value)}`)
   if ((value instanceof Map || value instanceof Set) && value.size > 0 && !('toJSON' in value))
     throw invalid('a Map or Set cannot be serialized as JSON; convert it to an object or an array first')
 }

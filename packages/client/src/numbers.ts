@@ -1,4 +1,5 @@
 import { invalid } from './error.js'
+import { isPromise } from './isPromise.js'
 
 /** Numbers as callers hand them in. NaN, fractions and text would otherwise travel as another number, or as none. */
 
@@ -29,6 +30,6 @@ export function shown(given: unknown): string {
   if (typeof given === 'number') return `the number ${given}`
   if (typeof given === 'string') return 'text'
   if (typeof given !== 'object') return `a ${typeof given}`
-  if (given instanceof Promise) return 'a promise (await is missing)'
+  if (isPromise(given)) return 'a promise (await is missing)'
   return Array.isArray(given) ? 'an array' : 'an object'
 }

@@ -10,6 +10,7 @@ import type { Target } from './endpoint.js'
 import type { Endpoints } from './endpoints.js'
 import { closedError, KvorumError, notConnected } from './error.js'
 import { joined, metadataOf, NO_HEADERS, tokenIn, type Headers } from './headers.js'
+import { isPromise } from './isPromise.js'
 import { follow, unfollow, type Follower } from './linkedSignal.js'
 import { METHODS, type Method } from './method.js'
 import type { Route } from './servers/route.js'
@@ -155,7 +156,7 @@ export class Transport {
         const failure = await endpoint.ready(Math.min(attempts.leftMs(), this.settings.connectTimeoutMs))
         if (failure !== null) throw notConnected(failure)
         const asked = this.#session.headers()
-        const headers = asked instanceof Promise ? await attempts.untilToken(asked) : asked
+        const headers = isPromise(asked) ? await attempts.untilToken(asked) : asked
         try {
           const timeoutMs = attempts.leftMs()
           const message = method.encode(request)
@@ -259,7 +260,7 @@ export class Transport {
         const endpoint = await this.#serverFor(attempts, route)
         const wasLearner = endpoint.standing.isLearner
         const asked = this.#session.headers(others)
-        const headers = asked instanceof Promise ? await attempts.untilToken(asked) : asked
+        const headers = isPromise(asked) ? await attempts.untilToken(asked) : asked
         const way = this.#ways?.to(endpoint) ?? null
         const opening = way?.prepare(method.path, message, headers)?.wait(attempts.leftMs()) ?? null
         if (opening !== null) await opening
@@ -305,7 +306,7 @@ export class Transport {
       return shared
     }
     const chosen = this.#endpoints.acquire(attempts.leftMs(), route)
-    if (!(chosen instanceof Promise) && this.#ways?.to(chosen)?.isPiped === true) this.#convoy.begin(chosen)
+    if (!isPromise(chosen) && this.#ways?.to(chosen)?.isPiped === true) this.#convoy.begin(chosen)
     return chosen
   }
 

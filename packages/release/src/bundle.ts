@@ -20,6 +20,9 @@ const WHOLE = 'server'
 /** The global `Buffer` is a getter, which V8 calls for every use. */
 const LOCAL_BUFFER = `const { Buffer } = require('node:buffer');`
 
+/** A program may have replaced the global one. In that of Zone.js, `all` treats a Set of promises as empty, and does not wait. */
+const BUILT_IN_PROMISE = `const Promise = (async () => {})().constructor;`
+
 /** A getter, because the client does not need it, and there is no `__filename` once a program bundles it into an ES module. */
 const OWN_FILE = `const ownFile = { get url() { return require('node:url').pathToFileURL(__filename).href } };`
 
@@ -61,7 +64,7 @@ export async function bundle(root: string, out: string): Promise<readonly string
     external: OUTSIDE,
     // If webpack finds a library's AMD wrapper in a file, it takes that library's exports for those of the whole file.
     define: { 'import.meta.url': 'ownFile.url', define: 'undefined' },
-    banner: { js: OWN_FILE },
+    banner: { js: OWN_FILE + BUILT_IN_PROMISE },
     metafile: true,
     write: false,
     legalComments: 'none',

@@ -7,7 +7,7 @@ import { emptyFolder, freePortBase, ROOT, run } from './installed.js'
 
 t.setTimeout(600_000)
 
-const TOOLS = ['jest@30.5.2', 'webpack@5.102.1', 'webpack-cli@6', '@types/node@20']
+const TOOLS = ['jest@30.5.2', 'webpack@5.102.1', 'webpack-cli@6', 'zone.js@0.16', '@types/node@20']
 
 const folder = emptyFolder(t)
 const port = await freePortBase()
@@ -58,7 +58,7 @@ t.test('Jest, which runs tests in a context of their own', async t => {
 const PROGRAM = `
 import { connect } from 'kvorum'
 const db = await connect({ endpoints: '127.0.0.1:${port}' })
-await db.put('k', 'bundled')
+await db.put('k', 'stored')
 console.log((await db.get('k')).text())
 await db.close()
 `
@@ -85,14 +85,18 @@ t.test('webpack', async t => {
     ...output,
     './program.mjs',
   )
-  t.equal(await node('withServer.mjs', './dist/webpack.cjs'), 'bundled\n')
+  t.equal(await node('withServer.mjs', './dist/webpack.cjs'), 'stored\n')
 })
 
 t.test('esbuild, into an ES module', async t => {
   const banner = `import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);`
   const flags = ['--bundle', '--minify', '--platform=node', '--format=esm', `--banner:js=${banner}`]
   await run(folder, join(ROOT, 'node_modules/.bin/esbuild'), ...flags, '--outfile=esbuild.mjs', 'program.mjs')
-  t.equal(await node('withServer.mjs', './esbuild.mjs'), 'bundled\n')
+  t.equal(await node('withServer.mjs', './esbuild.mjs'), 'stored\n')
+})
+
+t.test('Zone.js, which replaces the global Promise', async t => {
+  t.equal(await node('--require=zone.js/node', 'withServer.mjs', './program.mjs'), 'stored\n')
 })
 
 const TYPED = `

@@ -86,14 +86,16 @@ function formProblem(node: ts.Node): string | undefined {
 /** They never run inside a user's program. */
 const OWN_PROCESSES = ['cli', 'bench']
 
+const UNRELIABLE_CLASSES: ReadonlyMap<string, string> = new Map([
+  ['Error', 'under Jest, the errors of Node.js are not instances of Error; use isError'],
+  ['Promise', 'a program may replace the global Promise; use isPromise'],
+])
+
 function contextProblem({ room }: SourceFile, node: ts.Node): string | undefined {
   if (OWN_PROCESSES.includes(room) || USERS.includes(room) || !ts.isBinaryExpression(node)) return undefined
   const { operatorToken, right } = node
-  return operatorToken.kind === ts.SyntaxKind.InstanceOfKeyword &&
-    ts.isIdentifier(right) &&
-    right.text === 'Error'
-    ? 'under Jest, the errors of Node.js are not instances of Error; use isError'
-    : undefined
+  const isTest = operatorToken.kind === ts.SyntaxKind.InstanceOfKeyword && ts.isIdentifier(right)
+  return isTest ? UNRELIABLE_CLASSES.get(right.text) : undefined
 }
 
 /** Globals through which time, chance or the process would enter. */

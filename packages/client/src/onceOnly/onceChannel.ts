@@ -6,6 +6,7 @@ import { codeOf, type CallKind } from '../classify.js'
 import { sleep } from '../clock.js'
 import { inDoubt, KvorumError } from '../error.js'
 import type { Headers } from '../headers.js'
+import { isPromise } from '../isPromise.js'
 import { linkSignals } from '../linkedSignal.js'
 import { METHODS, type Method } from '../method.js'
 import { retryOf, timeoutOf, type Settings } from '../options.js'
@@ -89,7 +90,7 @@ class OnceChannel implements Channel {
         ? send(deadline - this.settings.clock.now())
         : this.#untilAnswered(send, place, deadline, options)
     const place = this.#sessions.begin(now, deadline, options)
-    return place instanceof Promise ? place.then(sendAt) : sendAt(place)
+    return isPromise(place) ? place.then(sendAt) : sendAt(place)
   }
 
   /** Those that programs have had granted. */
