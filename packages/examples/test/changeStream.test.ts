@@ -60,6 +60,20 @@ t.test('what is not done comes again, however long the stream was quiet', async 
   })
 })
 
+t.test('a quiet stream saves its position only if something else has been written', async t => {
+  await simulate({ seed: 7, nodes: 1, secondsMax: 1_500 }, async ({ db, clock }) => {
+    const stream = db.changeStream('streams/a', { prefix: 'a/' }, { begin: 'now' })
+    void stream[Symbol.asyncIterator]().next()
+    while ((await stream.position()) === null);
+    const first = await stream.position()
+    await clock.sleep(11 * 60_000)
+    t.equal(await stream.position(), first)
+    const { revision } = await db.put('other', 'x')
+    await clock.sleep(11 * 60_000)
+    t.equal(await stream.position(), revision)
+  })
+})
+
 t.test('a stream of deletes gets nothing else, and does not skip those that were compacted', async t => {
   await simulate({ seed: 8 }, async ({ db }) => {
     const stream = db.changeStream('streams/a', { prefix: 'a/' }, { only: 'delete' })

@@ -88,13 +88,21 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   async *#read(): AsyncGenerator<ChangeBatch, void, undefined> {
     const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
     const { signal, unlink } = linkSignals(this.#options.signal, lock.signal)
-    const reading: Reading = { lock, signal, handedOut: 0, marked: 0, done: 0, saving: Promise.resolve() }
+    const reading: Reading = {
+      lock,
+      signal,
+      handedOut: 0,
+      marked: 0,
+      done: 0,
+      savedAt: 0,
+      saving: Promise.resolve(),
+    }
     try {
       let done = await this.position()
       if (done === null && (this.#options.begin === 'now' || this.#options.only === 'delete')) {
         done = (await this.#db.range(this.#position, { signal })).revision
         // From here on nothing is left out, even if this process ends before the first change.
-        await this.#save(lock, done)
+        reading.savedAt = await this.#save(lock, done)
       }
       for (;;) {
         try {
@@ -145,7 +153,8 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
       // A stream of all keys would never end with what it writes itself.
       const others = events.filter(({ entry }) => !this.#isOwn(entry))
       // While other keys change and are compacted, the position of a quiet stream goes on, too.
-      if (events.length === 0 && reading.done >= reading.handedOut) await this.#done(reading, revision)
+      const isQuiet = events.length === 0 && reading.done >= reading.handedOut
+      if (isQuiet && revision !== reading.savedAt) await this.#done(reading, revision)
       if (others.length > 0) yield this.#batch(reading, { revision, events: others }, 'changes')
     }
   }
@@ -168,7 +177,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     const saved = reading.saving.then(async () => {
       if (revision <= reading.done) return
       const { marked } = reading
-      await this.#save(reading.lock, marked)
+      reading.savedAt = await this.#save(reading.lock, marked)
       reading.done = marked
     })
     reading.saving = saved.catch(() => undefined)
@@ -179,9 +188,10 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     return Buffer.compare(key.subarray(0, this.#folder.length), this.#folder) === 0
   }
 
-  async #save(lock: Lock, revision: number): Promise<void> {
+  /** Returns the revision of that write. */
+  async #save(lock: Lock, revision: number): Promise<number> {
     const db = this.#db.fenced(lock)
-    await again(this.#db, () => db.put(this.#position, String(revision)), lock.signal)
+    return (await again(this.#db, () => db.put(this.#position, String(revision)), lock.signal)).revision
   }
 }
 
@@ -194,6 +204,8 @@ interface Reading {
   /** The highest revision that was marked as done, and the highest that has been saved. */
   marked: number
   done: number
+  /** The revision of the last save. Progress up to there is not worth another, or an idle store would never come to rest. */
+  savedAt: number
   /** Resolves when all saves so far have finished or failed. */
   saving: Promise<void>
 }
