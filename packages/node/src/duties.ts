@@ -41,6 +41,7 @@ import { driveChecks } from './upkeep/corruptChecks.js'
 import { isWell, leaveElections, tendSlowness } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
 import { notifyProgress } from './watch/progress.js'
+import { revisitOverdue } from './watch/progressRequests.js'
 import { tendAbsorbed } from './replicas/absorbed.js'
 import { driveMerge } from './shards/merging.js'
 
@@ -108,6 +109,7 @@ export function doDuties(turn: Turn): void {
   keepCacheBudget(turn)
   for (const { raft } of share) if (raft !== null) detachOldEntries(raft, turn.wall)
   notifyProgress(turn)
+  revisitOverdue(turn)
   driveAuthChanges(turn)
   const meta = state.groups.get(META_GROUP)
   if (meta === undefined || meta.raft === null || state.draining) return

@@ -118,3 +118,24 @@ t.test('events wait only briefly for a progress response that a silent shard hol
     'the response stands between the events up to its revision and the later ones',
   )
 })
+
+t.test('an overdue response costs a turn nothing, and still comes', async t => {
+  const cluster = threeShards({ nodes: 5, replicas: 3 })
+  const idle = groupId(3)
+  const node = cluster.nodes.find(({ state }) => !state.groups.has(idle))!
+  watchKey(node, 1, 'z')
+  cluster.isLost = parcel => parcel.kind === 'request' && parcel.group === idle
+  const revision = revisionOf(cluster.ask(node, put('a', '1')))
+  ask(node)
+  const { electionTimeoutMs } = node.options
+  cluster.run(2 * electionTimeoutMs)
+  let looks = 0
+  for (let ms = 0; ms < electionTimeoutMs; ms++, cluster.run(1)) looks += node.state.hub.unanswered.size
+  t.ok(looks <= 2, `${looks} looks`)
+  t.same(responses(node), [])
+  cluster.isLost = () => false
+  cluster.until(() => responses(node).length > 0)
+  t.same(responses(node), [revision])
+  cluster.run(2 * electionTimeoutMs)
+  t.equal(node.state.hub.overdue.size, 0)
+})

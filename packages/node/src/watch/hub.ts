@@ -38,6 +38,9 @@ export interface Hub {
   queuedBytes: number
   /** The streams that wait for an answer. A turn looks at no others. */
   readonly unanswered: Set<Stream>
+  /** Those whose progress response is overdue are kept apart, and looked at only at `revisitAt`. */
+  readonly overdue: Set<Stream>
+  revisitAt: Millis
   /** The watchers that want progress notifications, in the order of `lastSentAt`. A heartbeat looks only at those that are due. */
   readonly notified: Set<Watcher>
   /** Of every shard whose state is loaded here; watchers are in it in dense mode. */
@@ -85,6 +88,8 @@ export interface Stream {
   readonly parked: Set<Watcher>
   /** A progress request has arrived that has no target yet. */
   progressAsked: boolean
+  /** From then on, the response to the last progress request is overdue. */
+  progressDueAt: Millis
   /** The target of the progress request that is being served: the least that its response will report. 'asked': of the oracle. */
   progressAt: 'none' | 'asked' | Revision
   /** Until then, new watches and events above the target wait for the response. */
@@ -151,6 +156,8 @@ export const createHub = (): Hub => ({
   streams: new Map(),
   queuedBytes: 0,
   unanswered: new Set(),
+  overdue: new Set(),
+  revisitAt: 0,
   notified: new Set(),
   shards: new Map(),
   watched: new Set(),

@@ -10,10 +10,28 @@ import { headerAt, respond } from './publish.js'
 /** A request that follows another does not move its target: a client that asks often enough would never get a response. */
 export function askProgress(turn: Turn, stream: Stream): void {
   stream.progressAsked = true
+  stream.progressDueAt = turn.now + turn.state.options.electionTimeoutMs
   turn.state.hub.unanswered.add(stream)
 }
 
-/** Responds once all watchers have reached the target. Called once a turn until then. */
+/** A shard that is down, or clients that do not read, can hold up thousands of responses. Checking each in every turn would slow the node. */
+export function setAsideIfOverdue({ state, now }: Turn, stream: Stream): void {
+  if (now < stream.progressDueAt || stream.heldBackUntil !== null) return
+  state.hub.unanswered.delete(stream)
+  state.hub.overdue.add(stream)
+}
+
+/** Called by the node's housekeeping. */
+export function revisitOverdue({ state, now, out }: Turn): void {
+  const { hub } = state
+  if (hub.overdue.size === 0 || now < hub.revisitAt) return
+  hub.revisitAt = now + state.options.electionTimeoutMs
+  for (const stream of hub.overdue) hub.unanswered.add(stream)
+  hub.overdue.clear()
+  out.again = true
+}
+
+/** Responds once all watchers have reached the target. Called once a turn until then, or until it is overdue. */
 export function answerProgress(turn: Turn, stream: Stream): void {
   if (turn.now >= (stream.heldBackUntil ?? Infinity)) releaseEvents(turn, stream)
   if (stream.progressAt === 'none' && stream.progressAsked) chooseTarget(turn, stream)

@@ -28,7 +28,7 @@ import {
 } from './hub.js'
 import { shardsOf, type HubShards } from './hubState.js'
 import { driveMerged, restartMerged } from './merged.js'
-import { answerProgress, askProgress } from './progressRequests.js'
+import { answerProgress, askProgress, setAsideIfOverdue } from './progressRequests.js'
 import { headerAt, respond } from './publish.js'
 import { createRecent } from './recent.js'
 import { areHeard, heardOf, isRemote, passesFences } from './remoteHub.js'
@@ -58,6 +58,7 @@ export function openStream(turn: Turn, id: StreamId): void {
     isFull: false,
     parked: new Set(),
     progressAsked: false,
+    progressDueAt: 0,
     progressAt: 'none',
     heldBackUntil: null,
   })
@@ -70,6 +71,7 @@ export function closeStream(turn: Turn, id: StreamId): void {
   turn.state.hub.queuedBytes -= stream.queuedBytes
   turn.state.hub.streams.delete(id)
   turn.state.hub.unanswered.delete(stream)
+  turn.state.hub.overdue.delete(stream)
 }
 
 export function receiveWatch(turn: Turn, id: StreamId, request: WatchRequest): void {
@@ -222,7 +224,9 @@ export function driveWatchers(turn: Turn): void {
   for (const hub of remote.hubs.values()) feedBehind(turn, hub)
   for (const stream of asking) {
     answerProgress(turn, stream)
-    if (stream.progressAt === 'none' && stream.waiting.length === 0) unanswered.delete(stream)
+    if (stream.waiting.length > 0) continue
+    if (stream.progressAt === 'none') unanswered.delete(stream)
+    else setAsideIfOverdue(turn, stream)
   }
 }
 
