@@ -89,8 +89,8 @@ export class EmbeddedCluster {
 }
 
 /**
- * Starts a cluster in this process. Its nodes communicate in memory. If any node fails to start, closes the others and
- * rejects.
+ * Starts a cluster in this process, and waits until it has leaders. Its nodes communicate in memory. If any node fails to
+ * start, closes the others and rejects.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
   checkNames('startCluster', options, ['nodes', 'directory', 'flags', 'logger', 'auth'])
@@ -127,7 +127,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
   const nodes = started.flatMap(each => (each.status === 'fulfilled' ? [each.value] : []))
   const cluster = new EmbeddedCluster(nodes, starts, temporary)
   const failed = started.find(each => each.status === 'rejected')
-  if (failed === undefined) return cluster
-  await cluster.close()
-  throw failed.reason
+  if (failed !== undefined) {
+    await cluster.close()
+    throw failed.reason
+  }
+  // New nodes vote only once they have met the others, so until then the cluster cannot do without any of them.
+  await Promise.all(nodes.map(node => node.untilReady()))
+  return cluster
 }

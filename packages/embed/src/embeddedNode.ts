@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { KvorumClient, KvorumError, type AuthOptions, type Logger } from '@kvorum/client'
 import { unknownOption } from '@kvorum/model'
@@ -37,6 +38,9 @@ export interface NodeOptions {
   /** The user that `db` signs in as, once authentication is enabled. */
   readonly auth?: AuthOptions
 }
+
+const READY_LOOK_MS = 10
+const READY_ELECTIONS_MAX = 10
 
 /** A server that runs in this process. If it fails, the process keeps running; see `closed`. */
 export class EmbeddedNode {
@@ -97,6 +101,13 @@ export class EmbeddedNode {
       await this.close()
       throw error
     }
+  }
+
+  /** @internal Also resolves if it stops, or is still not ready after several elections. Its calls then say what is wrong. */
+  async untilReady(): Promise<void> {
+    const looks = (READY_ELECTIONS_MAX * this.#config.electionTimeoutMs) / READY_LOOK_MS
+    for (let look = 0; look < looks && this.#running?.node.status().ready === false; look++)
+      await sleep(READY_LOOK_MS)
   }
 
   async #run(): Promise<void> {
@@ -207,6 +218,8 @@ export function configOf(flags: Flags): ServerConfig {
     dataDir: resolve(config.dataDir),
     listenClient: isSet('listen-client-urls') ? config.listenClient : [],
     listenPeer: isSet('listen-peer-urls') ? config.listenPeer : [],
+    // Without a port, its peers are in this process.
+    plainPeerUrls: isSet('listen-peer-urls') ? config.plainPeerUrls : [],
   }
 }
 

@@ -247,3 +247,20 @@ t.test('with a user, the client of a node works before and after authentication 
   await t.rejects(startNode(invalid), { code: 'ERR_KV_INVALID_ARGUMENT' })
   await t.rejects(startCluster(invalid), { code: 'ERR_KV_INVALID_ARGUMENT' })
 })
+
+t.test('a cluster can lose a node as soon as it has started', async t => {
+  const warnings: string[] = []
+  const quiet = (): void => undefined
+  const logger = {
+    debug: quiet,
+    info: quiet,
+    error: quiet,
+    warn: (_: object, text: string) => void warnings.push(text),
+  }
+  for (const at of [1, 2, 1, 2]) {
+    await using cluster = await startCluster({ logger })
+    await cluster.nodes[at]!.close()
+    await t.resolves(cluster.db.put('k', 'v'))
+  }
+  t.notMatch(warnings.join(), /NOT ENCRYPTED/, 'its nodes talk in memory')
+})

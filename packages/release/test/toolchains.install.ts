@@ -51,7 +51,7 @@ test('a simulation', () => simulate({ seed: 1 }, ({ db }) => use(db)))
 
 t.test('Jest, which runs tests in a context of their own', async t => {
   write('store.test.js', JEST_TESTS)
-  const report = await node('node_modules/jest/bin/jest.js', '--json', '--testTimeout=120000')
+  const report = await node('node_modules/jest/bin/jest.js', '--json', '--forceExit', '--testTimeout=120000')
   t.match(JSON.parse(report), { numPassedTests: 3, numFailedTests: 0 })
 })
 
