@@ -3,15 +3,20 @@ import { parseArgs } from 'node:util'
 import { BuiltCopy } from './mutants/builtCopy.js'
 import { isKilledByTest } from './mutants/directedTest.js'
 import { hunt } from './mutants/hunt.js'
+import type { Mutant } from './mutants/mutant.js'
 import { MUTANTS } from './mutants/mutantList.js'
 import { SHARD_MUTANTS } from './mutants/shardMutants.js'
 
-const USAGE = `Checks that the simulator and the tests find deliberate bugs. The status is 1 if one survives.
+const USAGE = `Checks that the simulator finds deliberate bugs. The status is 1 if one survives.
 
 npm run mutants -- [flags]
   --id M4      only this mutant; may be repeated
   --seeds N    how many seeds to try for each (default: 200)
-  --fresh      only search with the simulator, without the known seeds and tests`
+  --fresh      do not try the known seeds first`
+
+/** A test that kills it does not excuse the simulator. It says that this very bug would still be noticed. */
+const survival = (copy: BuiltCopy, mutant: Mutant): string =>
+  isKilledByTest(copy, mutant) ? `SURVIVED the simulator, but fails packages/${mutant.test}` : 'SURVIVED'
 
 function main(): number {
   const { values } = parseArgs({
@@ -33,15 +38,13 @@ function main(): number {
   let survivors = 0
   try {
     for (const mutant of wanted) {
-      if (!values.fresh && isKilledByTest(copy, mutant)) {
-        console.log(`${mutant.id} ${mutant.title}: killed by packages/${mutant.test}`)
-        continue
-      }
       const looked = values.fresh ? { ...mutant, seeds: [] } : mutant
       const { seedsToKill, verdict } = hunt(copy, looked, Number(values.seeds))
       if (seedsToKill === null) survivors++
       const result =
-        seedsToKill === null ? 'SURVIVED' : `killed after ${seedsToKill}: ${verdict.slice(0, 200)}`
+        seedsToKill === null
+          ? survival(copy, mutant)
+          : `killed after ${seedsToKill}: ${verdict.slice(0, 200)}`
       console.log(`${mutant.id} ${mutant.title}: ${result}`)
     }
   } finally {
