@@ -327,6 +327,27 @@ t.test('at the start: where nobody can be compared any more the leader serves, a
   t.ok(cluster.ask(first, put('k', 'v')).ok)
 })
 
+t.test('at the start: two leaders that take turns do not wait for a dead member for ever', async t => {
+  const corruptCheck = { ...NO_MAINTENANCE.corruptCheck, atStart: true }
+  const cluster = new MiniCluster({ nodes: 4, maintenance: { corruptCheck } })
+  const first = filled(cluster)
+  cluster.until(() => cluster.nodes.every(node => shardOf(node).checking.trusted))
+  const [second, damaged, dead] = cluster.nodes.filter(node => node !== first) as [
+    MiniNode,
+    MiniNode,
+    MiniNode,
+  ]
+  change(cluster, damaged, 'k3', false)
+  dead.kill()
+  for (const node of [first, second, damaged]) forget(node)
+  cluster.run(9_000)
+  t.ok(shardOf(second).raft!.term > 3, 'they take turns')
+  const trusted = (): number => [first, second, damaged].filter(node => shardOf(node).checking.trusted).length
+  t.equal(trusted(), 0, 'the dead member may still come')
+  cluster.until(() => trusted() === 3, 20_000)
+  t.ok(cluster.ask(first, put('k', 'v')).ok)
+})
+
 t.test('at the start: of several shards a leader gives away only the one whose check takes long', async t => {
   const corruptCheck = { ...NO_MAINTENANCE.corruptCheck, atStart: true }
   const cluster = new MiniCluster({

@@ -1,4 +1,4 @@
-import { LIMITS, type Millis, type Revision } from '@kvorum/model'
+import { LIMITS, type Millis, type ReplicaId, type Revision } from '@kvorum/model'
 import type { Comparison } from '../upkeep/comparison.js'
 import type { MaintenanceOptions } from './maintenance.js'
 import type { Group, NodeState } from './state.js'
@@ -18,6 +18,8 @@ export interface Checking {
   patienceMs: Millis
   /** Since when this node leads the shard without having passed that check; 0: it does not. */
   leadsSince: Millis
+  /** Since when other replicas have not answered this one whenever it led the shard unchecked. */
+  readonly silentSince: Map<ReplicaId, Millis>
   /** The next check from time to time, and the next look for a compaction; 0: not planned yet. */
   everyAt: Millis
   compactedAt: Millis
@@ -36,6 +38,7 @@ export const createChecking = ({ corruptCheck }: MaintenanceOptions): Checking =
   startAt: 0,
   patienceMs: LIMITS.startHashMs,
   leadsSince: 0,
+  silentSince: new Map(),
   everyAt: 0,
   compactedAt: 0,
   comparedCompact: 0,

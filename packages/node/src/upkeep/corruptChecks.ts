@@ -1,4 +1,4 @@
-import { LIMITS, type NodeId, type Revision } from '@kvorum/model'
+import { LIMITS, type Millis, type NodeId, type Revision } from '@kvorum/model'
 import { leads } from '../state/membership.js'
 import { fatal, note, type Group, type Turn } from '../state/state.js'
 import { changeOwnAlarm } from './alarms.js'
@@ -42,6 +42,7 @@ function checkAtStart(turn: Turn, group: Group): void {
   const { checking } = group
   if (!leads(group)) checking.leadsSince = 0
   else if (checking.leadsSince === 0) checking.leadsSince = turn.now
+  if (leads(group)) noteSilence(turn, group)
   const { comparison } = checking
   if (comparison === null) {
     if (turn.now < checking.startAt || !canReachMost(turn, group)) return
@@ -58,6 +59,18 @@ function checkAtStart(turn: Turn, group: Group): void {
   }
 }
 
+/** An unchecked leader hands over long before SILENT_MS, and two of them take turns. So silence is counted across terms. */
+function noteSilence(turn: Turn, { raft, checking: { silentSince, leadsSince } }: Group): void {
+  for (const { id, heardAt } of raft!.progress.values()) {
+    if (isQuiet(turn, heardAt)) silentSince.set(id, silentSince.get(id) ?? heardAt)
+    else if (heardAt > leadsSince) silentSince.delete(id)
+  }
+}
+
+/** At the start of a term every replica counts as heard, so each has an election timeout to answer. */
+const isQuiet = ({ now, state }: Turn, heardAt: Millis): boolean =>
+  now - heardAt >= state.options.electionTimeoutMs
+
 /**
  * Whether nobody can say anything about this leader's data: whoever gave no hash waits for a snapshot, which only a
  * checked leader sends, or has been silent for long. As no check would ever come to more, the data is taken for right.
@@ -67,7 +80,9 @@ function isOnlySource(turn: Turn, group: Group, { differing, unknown }: HashVerd
   if (raft?.role !== 'leader' || differing.length > 0) return false
   const mayStillTell = raft.config.replicas.some(({ id, node }) => {
     const progress = unknown.includes(node) ? raft.progress.get(id) : undefined
-    return progress !== undefined && !progress.wantsSnapshot && turn.now - progress.heardAt < SILENT_MS
+    if (progress === undefined || progress.wantsSnapshot) return false
+    const since = group.checking.silentSince.get(id) ?? turn.now
+    return !isQuiet(turn, progress.heardAt) || turn.now - since < SILENT_MS
   })
   if (mayStillTell) return false
   trust(turn, group)
