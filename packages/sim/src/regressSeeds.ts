@@ -554,4 +554,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'a progress response was older than the start of a watch',
   },
+  {
+    seed: 52,
+    profile: 'halfJoined',
+    draw: 13,
+    found: 'two unchecked members handed a shard to each other, so neither waited long enough for a dead one',
+  },
 ]

@@ -150,6 +150,7 @@ export class Cluster {
   #node(station: Station, joins: Joins | null): SimNode {
     const { plan } = this
     const { heartbeatMs, electionTimeoutMs } = plan.swarm.cluster
+    const { stragglers } = plan.swarm.faults
     this.world.addresses.set(urlOf(station), station)
     const config = {
       station,
@@ -158,7 +159,9 @@ export class Cluster {
       electionTimeoutMs,
       heartbeatMs,
       slowTurnMax: plan.swarm.faults.slowTurnMax ?? 0,
-      stragglersUntil: plan.swarm.faults.stragglers === true ? plan.warmUp + plan.safetyTime : 0,
+      ...(stragglers === undefined
+        ? {}
+        : { stragglers: { ...stragglers, until: plan.warmUp + plan.safetyTime } }),
       limits: plan.limits,
       longCommand: plan.longCommand,
       maintenance: plan.maintenance,

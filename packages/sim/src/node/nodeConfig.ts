@@ -13,6 +13,7 @@ import type { BalanceOptions, Bootstrap, MaintenanceOptions, NodeLimits, NodeOpt
 import type { LogOptions } from '@kvorum/storage'
 import type { Micros } from '../determinism/schedule.js'
 import type { Station } from '../network/partition.js'
+import type { StragglerFaults } from '../plan/swarm.js'
 import type { Addresses } from './addresses.js'
 import { checksum } from './storedState.js'
 
@@ -31,7 +32,7 @@ export interface NodeConfig {
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   readonly slowTurnMax?: Micros
-  readonly stragglersUntil?: Micros
+  readonly stragglers?: StragglerFaults & { readonly until: Micros }
   readonly limits: NodeLimits
   readonly longCommand: LongCommandBound
   readonly maintenance: MaintenanceOptions

@@ -54,6 +54,8 @@ export class SimNode {
   state: NodeState | null = null
   life = 0
   paused = false
+  /** Until then its state store answers no reads. */
+  storeStalledUntil: Micros = 0
   /** Picks the parcels of this node that never arrive. */
   loses: ((parcel: Parcel) => boolean) | null = null
   /** Of this life: an error was injected that may end it. */
@@ -173,11 +175,13 @@ export class SimNode {
   /** For the messages to this life of the process. */
   #receiver(): (from: NodeId, parcels: readonly Parcel[]) => void {
     const { life, world, config } = this
-    const stragglers = new Stragglers(world.schedule, this.random, (from, parcel) => {
+    const faults = config.stragglers
+    if (faults === undefined) return (from, parcels) => this.put({ kind: 'parcels', from, parcels })
+    const stragglers = new Stragglers(world.schedule, this.random, faults, (from, parcel) => {
       if (this.life === life) this.put({ kind: 'parcels', from, parcels: [parcel] })
     })
     return (from, all) => {
-      const parcels = world.schedule.now < (config.stragglersUntil ?? 0) ? stragglers.sift(from, all) : all
+      const parcels = world.schedule.now < faults.until ? stragglers.sift(from, all) : all
       this.put({ kind: 'parcels', from, parcels })
     }
   }
@@ -401,6 +405,7 @@ export class SimNode {
     return new StoreJobs(this.engine, this.random, () => world.diskFaults, {
       later: (delay, label, run) => this.#later(delay, label, run),
       put: input => this.put(input),
+      stalledFor: () => Math.max(0, this.storeStalledUntil - world.schedule.now),
       synced: () => world.observer.storeSynced(this.#view!, this.storedStates()),
       injected: () => {
         this.errorInjected = true
@@ -454,6 +459,7 @@ export class SimNode {
     // No fault takes acknowledged entries away unnoticed, so this would be a false alarm.
     if (reason === LOST_ENTRIES || (!this.damaged && !this.errorInjected && !told))
       throw new Failure('fatal', { node: this.station, reason })
+    if (reason === REFUSAL_SENTENCES.removedMember) this.world.observer.truths.dismissed(this.id)
     this.#end('failed')
   }
 

@@ -9,6 +9,8 @@ export interface StoreEvents {
   /** Runs it unless the process has ended by then. */
   later(delay: Micros, label: string, run: () => void): void
   put(input: Input): void
+  /** How much longer reads have to wait. */
+  stalledFor(): Micros
   synced(): void
   /** An error was injected that may end the process. */
   injected(): void
@@ -41,7 +43,9 @@ export class StoreJobs {
     const answer = this.#faults().shortPages === true ? withShortPages(need, whole, this.#random) : whole
     const quick = need.scans.length === 0
     const delay = quick ? this.#random.int(1, 100) : this.#random.int(20, 1_000) + this.#slowness()
-    this.#events.later(delay, 'fetched', () => this.#events.put({ kind: 'fetched', id, answer }))
+    this.#events.later(delay + this.#events.stalledFor(), 'fetched', () =>
+      this.#events.put({ kind: 'fetched', id, answer }),
+    )
   }
 
   #slowness(): Micros {

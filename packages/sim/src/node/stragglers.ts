@@ -2,6 +2,7 @@ import { decodeShardCommand, type NodeId } from '@kvorum/model'
 import type { Parcel } from '@kvorum/node'
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND, type Micros, type Schedule } from '../determinism/schedule.js'
+import type { StragglerFaults, StragglerKind } from '../plan/swarm.js'
 
 /** For a while, the messages on a topic either pass or wait. */
 interface Spell {
@@ -9,7 +10,7 @@ interface Spell {
   readonly held: { readonly from: NodeId; readonly parcel: Parcel }[] | null
 }
 
-const HOLD_CHANCE = { rareTopic: 0.2, busyTopic: 0.03 }
+type Deliver = (from: NodeId, parcel: Parcel) => void
 
 /**
  * Delays one kind of message to a process while all others arrive. That stretches the moment between two steps of a transaction,
@@ -18,10 +19,12 @@ const HOLD_CHANCE = { rareTopic: 0.2, busyTopic: 0.03 }
 export class Stragglers {
   readonly #schedule: Schedule
   readonly #random: Random
-  readonly #deliver: (from: NodeId, parcel: Parcel) => void
+  readonly #faults: StragglerFaults
+  readonly #deliver: Deliver
   readonly #spells = new Map<string, Spell>()
 
-  constructor(schedule: Schedule, random: Random, deliver: (from: NodeId, parcel: Parcel) => void) {
+  constructor(schedule: Schedule, random: Random, faults: StragglerFaults, deliver: Deliver) {
+    this.#faults = faults
     this.#schedule = schedule
     this.#random = random
     this.#deliver = deliver
@@ -33,7 +36,8 @@ export class Stragglers {
     if (parcels.some(isGreeting)) for (const spell of this.#spells.values()) this.#release(spell)
     return parcels.filter(parcel => {
       const topic = topicOf(parcel)
-      const held = topic === null ? null : this.#spellOf(topic).held
+      const isAffected = topic !== null && this.#faults.kinds.includes(topic.kind)
+      const held = isAffected ? this.#spellOf(topic.name).held : null
       held?.push({ from, parcel })
       return held === null
     })
@@ -44,8 +48,9 @@ export class Stragglers {
     const last = this.#spells.get(topic)
     if (last !== undefined && now < last.until) return last
     const isBusy = last !== undefined && now < last.until + SECOND / 2
-    const holds = this.#random.chance(isBusy ? HOLD_CHANCE.busyTopic : HOLD_CHANCE.rareTopic)
-    const spell = { until: now + this.#random.int(20 * MILLISECOND, SECOND), held: holds ? [] : null }
+    const { busyChance, rareChance, lastsMax } = this.#faults
+    const holds = this.#random.chance(isBusy ? busyChance : rareChance)
+    const spell = { until: now + this.#random.int(20 * MILLISECOND, lastsMax), held: holds ? [] : null }
     this.#spells.set(topic, spell)
     if (holds) this.#schedule.at(spell.until, 'stragglers', () => this.#release(spell))
     return spell
@@ -59,15 +64,26 @@ export class Stragglers {
 const isGreeting = (parcel: Parcel): boolean =>
   (parcel.kind === 'relayed' ? parcel.message : parcel).kind === 'hello'
 
+interface Topic {
+  readonly kind: StragglerKind
+  readonly name: string
+}
+
 /** Null: it is never delayed. */
-function topicOf(parcel: Parcel): string | null {
-  if (parcel.kind === 'snapshotChunk') return `chunk ${parcel.done}`
+function topicOf(parcel: Parcel): Topic | null {
+  if (parcel.kind === 'snapshotChunk') return { kind: 'chunks', name: `chunk ${parcel.done}` }
+  if (parcel.kind === 'reply') return { kind: 'replies', name: 'reply' }
   if (parcel.kind === 'raft') {
     const { kind } = parcel.message
-    return kind === 'append' || kind === 'snapshot' ? `${kind} ${parcel.group}` : null
+    const name = `${kind} ${parcel.group}`
+    if (kind === 'append') return { kind: 'appends', name }
+    return kind === 'snapshot' ? { kind: 'snapshots', name } : null
   }
   if (parcel.kind !== 'request') return null
   const { request, group } = parcel
   const hasCommand = request.kind === 'write' || request.kind === 'transaction'
-  return `${hasCommand ? decodeShardCommand(request.command).kind : request.kind} ${group}`
+  return {
+    kind: 'requests',
+    name: `${hasCommand ? decodeShardCommand(request.command).kind : request.kind} ${group}`,
+  }
 }

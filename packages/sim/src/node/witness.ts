@@ -11,6 +11,7 @@ export type Witness = Pick<
   /** Whose state is to be read from the disks for it. */
   readonly truths: {
     readonly ever: readonly { readonly group: GroupId; readonly range: KeyRange | null }[]
+    dismissed(member: NodeId): void
   }
 }
 
@@ -27,5 +28,5 @@ export const NO_WITNESS: Witness = {
   mark: ({ index, term }) => ({ index, term }) as ReturnType<Observer['mark']>,
   invariants: { observe: nothing },
   members: { isRemoved: () => false },
-  truths: { ever: [] },
+  truths: { ever: [], dismissed: nothing },
 }

@@ -17,6 +17,7 @@ import { urlOf } from '../node/addresses.js'
 import { stationOf } from '../node/nodeConfig.js'
 import type { SimNode } from '../node/simNode.js'
 import { Client, type Outcome } from '../workloads/client.js'
+import type { Merger } from './merger.js'
 import type { Splitter } from './splitter.js'
 
 type Step =
@@ -30,6 +31,7 @@ type Step =
   | 'return'
   | 'away'
   | 'splitAndRemove'
+  | 'mergeAndRemove'
 
 const STEPS: readonly Step[] = [
   'add',
@@ -62,13 +64,15 @@ export class MembersOperator {
   readonly #cluster: Cluster
   readonly #random: Random
   readonly #splitter: Splitter
+  readonly #merger: Merger
   /** Removals whose end is not known, of each member: it may have been asked for more than once. */
   readonly #doubtful = new Map<NodeId, number>()
   readonly #refused = new Set<NodeId>()
   #stopped = false
   #moves = 0
 
-  constructor(cluster: Cluster, splitter: Splitter) {
+  constructor(cluster: Cluster, splitter: Splitter, merger: Merger) {
+    this.#merger = merger
     this.#splitter = splitter
     this.#cluster = cluster
     this.#random = cluster.random.stream('members operator')
@@ -122,8 +126,9 @@ export class MembersOperator {
 
   #choose(): Step {
     const voters = this.#voters().length
-    if (this.#cluster.plan.swarm.cluster.pairs === true)
-      return this.#latest.members.length < 2 ? 'add' : 'splitAndRemove'
+    const { pairs, removesAfterMerge } = this.#cluster.plan.swarm.cluster
+    if (pairs === true && this.#latest.members.length < 2) return 'add'
+    if (pairs === true) return removesAfterMerge === true ? 'mergeAndRemove' : 'splitAndRemove'
     if (voters < 3 && this.#random.chance(0.7)) return 'add'
     if (voters >= VOTERS_MAX) return 'remove'
     return this.#random.pick(this.#isPlaced ? STEPS_WHERE_PLACED : STEPS)
@@ -144,6 +149,9 @@ export class MembersOperator {
         return
       case 'splitAndRemove':
         this.#splitAndRemove()
+        return
+      case 'mergeAndRemove':
+        this.#mergeAndRemove()
         return
       case 'update':
         this.#update()
@@ -194,7 +202,8 @@ export class MembersOperator {
   #newClient(): Client {
     const { nodes, plan } = this.#cluster
     const running = nodes.filter(({ status }) => status === 'up')
-    const asked = plan.swarm.cluster.pairs === true && running.length > 0 ? running : nodes
+    const { pairs = false, asksRunning = pairs } = plan.swarm.cluster
+    const asked = asksRunning && running.length > 0 ? running : nodes
     return new Client(this.#cluster, this.#random.stream(`asks ${++this.#asked}`), asked)
   }
 
@@ -273,12 +282,27 @@ export class MembersOperator {
 
   /** The leader of the shard learns of both within a round trip or two. It waits until both vote. */
   #splitAndRemove(): void {
-    const { dataGroups } = this.#cluster
-    const config = this.#cluster.leaderOf(dataGroups[0]!)?.state?.groups.get(dataGroups[0]!)?.raft?.config
-    if (config === undefined || config.voters.length < 2) return
+    if (this.#leaderOfPair() === undefined) return
     this.#splitter.split(() => undefined, this.#newClient())
     const { delayMean } = this.#cluster.plan.swarm.faults.links
     this.#later(4 * delayMean, () => this.#remove(this.#someMember()))
+  }
+
+  /** The other member may still lack the right half. */
+  #mergeAndRemove(): void {
+    const leader = this.#leaderOfPair()
+    if (leader === undefined) return
+    this.#merger.mergeIntoFirst(this.#newClient())
+    const { heartbeatMs } = this.#cluster.plan.swarm.cluster
+    this.#later(3 * heartbeatMs * MILLISECOND, () => this.#remove(leader.id))
+  }
+
+  /** Of the first shard, if both members vote in it. */
+  #leaderOfPair(): SimNode | undefined {
+    const first = this.#cluster.dataGroups[0]!
+    const leader = this.#cluster.leaderOf(first)
+    const voters = leader?.state?.groups.get(first)?.raft?.config.voters ?? []
+    return voters.length < 2 ? undefined : leader
   }
 
   /** By wherever anybody takes their replicas to be wanted: the balancer mends nothing that has no majority. */

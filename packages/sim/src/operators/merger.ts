@@ -32,6 +32,10 @@ export class Merger {
     for (const { isAbsorbed } of observer.truths.ever) if (isAbsorbed) faults.mark('merge')
   }
 
+  mergeIntoFirst(client: Client): void {
+    if (this.#shards().length >= 2) this.#mergeWithLeft(client, 1)
+  }
+
   #next(client: Client, every: number): void {
     this.#cluster.schedule.after(client.random.exponential(every), 'merge', () => {
       if (this.#stopped) return

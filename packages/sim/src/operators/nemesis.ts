@@ -7,7 +7,7 @@ import { CALM_LINK } from '../network/faults.js'
 import { drawCuts, type Cut, type PartitionKind, type Station } from '../network/partition.js'
 import type { SimNode } from '../node/simNode.js'
 import type { Strike } from '../plan/plan.js'
-import type { Recurring } from '../plan/swarm.js'
+import { NEVER, type Recurring } from '../plan/swarm.js'
 import { damageSector, flipBit } from './logDamage.js'
 import { damageRows } from './rowDamage.js'
 import { mayHaveOnlyCopy } from './onlyCopy.js'
@@ -40,6 +40,8 @@ export class Nemesis {
     this.#every('oracle', faults.oracle, time => this.#oracle(time))
     this.#every('deposed', faults.deposed, time => this.#depose(time))
     this.#every('freeze', faults.clock.freeze, time => this.#freeze(time))
+    this.#every('halfJoined', faults.halfJoined ?? NEVER, time => this.#crashHalfJoined(time))
+    this.#every('storeStall', faults.disk.stall ?? NEVER, time => this.#stallStore(time))
     if (faults.disk.fullChance > 0) {
       const often = faults.disk.fullTogetherChance !== undefined
       const full = { every: (often ? 2 : 8) * SECOND, lastsMax: 4 * SECOND }
@@ -67,6 +69,7 @@ export class Nemesis {
     }
     for (const node of nodes) {
       node.disk.setCapacity(Infinity)
+      node.storeStalledUntil = 0
       node.clock.thaw()
       node.clock.setRate(1)
       node.resume()
@@ -197,6 +200,11 @@ export class Nemesis {
     for (const node of all ? nodes : [this.#victim()]) this.#take(node, lost, time)
   }
 
+  #crashHalfJoined(time: Micros): void {
+    for (const node of this.#cluster.nodes.filter(isHalfJoined))
+      this.#take(node, this.#random.chance(0.5), time)
+  }
+
   #take(node: SimNode, powerLoss: boolean, time: Micros): void {
     if (node.status !== 'up' && node.status !== 'recovering') return
     if (node.status === 'recovering') this.#cluster.coverage.mark('crash in recovery')
@@ -299,6 +307,12 @@ export class Nemesis {
     this.#after(time, 'thaw', () => node.clock.thaw())
   }
 
+  #stallStore(time: Micros): void {
+    const node = this.#victim()
+    node.storeStalledUntil = this.#cluster.schedule.now + time
+    if (node.status === 'up') this.#did('stalled store', `n${node.station}`)
+  }
+
   #fill(time: Micros): void {
     const { nodes, plan } = this.#cluster
     const { fullTogetherChance = 0 } = plan.swarm.faults.disk
@@ -325,3 +339,8 @@ export class Nemesis {
 }
 
 const ONE_WAY: readonly PartitionKind[] = ['oneWay', 'isolateIn', 'isolateOut']
+
+const isHalfJoined = ({ state }: SimNode): boolean =>
+  state !== null &&
+  state.counters.snapshotsInstalled > 0 &&
+  state.groups.get(META_GROUP)?.machine.meta === null

@@ -1,36 +1,7 @@
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
-import { withFewReplicas } from './fewReplicas.js'
-import { withCachedScans } from './cachedScans.js'
-import { withFences } from './fences.js'
-import { withLeasedWrites } from './leasedWrites.js'
-import { withLines } from './lines.js'
-import { withDetours, withStragglers } from './races.js'
-import { withSharedStreams } from './sharedStreams.js'
-import { withTightMemory } from './tightMemory.js'
-import { withHotShards } from './hotShards.js'
-import {
-  withBrokenClocks,
-  withBrokenDisks,
-  withCatchUps,
-  withCrowds,
-  withExpiries,
-  withLaggards,
-  withHandovers,
-  withLongTurns,
-  withMerges,
-  withoutFaults,
-  withPairMerges,
-  withPairs,
-  withQuota,
-  withResends,
-  withShortLogs,
-  withSlowStores,
-  withUpgrades,
-  withUsers,
-  type ShardFaults,
-} from './shardFaults.js'
+import { isLayered, LAYERED_PROFILES } from './layeredProfiles.js'
 import {
   NEVER,
   SOUND_DISK,
@@ -143,8 +114,10 @@ export function applyProfile(
   const quick = { heartbeatMs: 50, electionTimeoutMs: own.int(150, 400) }
   const three = { ...cluster, ...quick, nodes: own.pick([3, 3, 5]), dataGroups: 1 }
   const crash = { every: 2 * SECOND, lastsMax: SECOND, powerLoss: true, allAtOnceChance: 0.3 }
-  const sharded = (add: ShardFaults, bases: readonly ProfileName[] = ['shards', 'moves']): SwarmOptions =>
-    add(applyProfile(drawn, own.pick(bases), random, draw), random.stream(profile))
+  if (isLayered(profile)) {
+    const { add, bases } = LAYERED_PROFILES[profile]
+    return add(applyProfile(drawn, own.pick<ProfileName>(bases), random, draw), random.stream(profile))
+  }
   switch (profile) {
     case 'swarm':
       return swarm
@@ -276,108 +249,6 @@ export function applyProfile(
           membership: draw >= 8 ? drawComings(random.stream('comings')) : NEVER,
         },
       }
-    case 'shardDisks':
-      return sharded(withBrokenDisks)
-    case 'shardClocks':
-      return sharded(withBrokenClocks)
-    case 'merges':
-      return sharded(withMerges, ['shards', 'moves', 'sessions'])
-    case 'resends':
-      return sharded(withResends, ['sessions'])
-    case 'expiries':
-      return sharded(withExpiries, ['shards', 'moves', 'merges'])
-    case 'slowStores':
-      return sharded(withSlowStores)
-    case 'shortLogs':
-      return sharded(withShortLogs)
-    case 'catchUps':
-      return sharded(withCatchUps, ['shards'])
-    case 'faultless':
-      return sharded(withoutFaults, ['links'])
-    case 'busy':
-      return sharded(withLongTurns, ['shards', 'moves', 'merges', 'resends', 'members', 'elections'])
-    case 'handovers':
-      return sharded(withHandovers, [
-        'merges',
-        'moves',
-        'resends',
-        'expiries',
-        'shortLogs',
-        'shardDisks',
-        'shardClocks',
-        'shardUpgrades',
-        'members',
-        'pairs',
-        'upkeep',
-        'swarm',
-      ])
-    case 'fewReplicas':
-      return sharded(withFewReplicas, [
-        'moves',
-        'resends',
-        'expiries',
-        'slowStores',
-        'shortLogs',
-        'shardClocks',
-        'shardUpgrades',
-      ])
-    case 'shardUsers':
-      return sharded(withUsers)
-    case 'shardQuota':
-      return sharded(withQuota)
-    case 'crowds':
-      return sharded(withCrowds, ['swarm', 'powerLoss', 'shards', 'moves', 'merges', 'fewReplicas'])
-    case 'hotShards':
-      return sharded(withHotShards, ['shards', 'moves', 'moves', 'shardClocks'])
-    case 'laggards':
-      return sharded(withLaggards, ['shards'])
-    case 'lines':
-      return sharded(withLines, ['swarm', 'busy', 'moves', 'merges', 'shardDisks'])
-    case 'leasedWrites':
-      return sharded(withLeasedWrites, [
-        'shards',
-        'moves',
-        'merges',
-        'merges',
-        'busy',
-        'shardUpgrades',
-        'handovers',
-        'handovers',
-      ])
-    case 'stragglers':
-      return sharded(withStragglers, [
-        'merges',
-        'merges',
-        'resends',
-        'resends',
-        'moves',
-        'shardUsers',
-        'handovers',
-      ])
-    case 'detours':
-      return sharded(withDetours, ['moves'])
-    case 'fences':
-      return sharded(withFences, ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'])
-    case 'sharedStreams':
-      return sharded(withSharedStreams, [
-        'shards',
-        'moves',
-        'merges',
-        'fewReplicas',
-        'laggards',
-        'powerLoss',
-        'rowRot',
-      ])
-    case 'tightMemory':
-      return sharded(withTightMemory, ['shards', 'moves', 'merges', 'crowds', 'sharedStreams', 'shardDisks'])
-    case 'cachedScans':
-      return sharded(withCachedScans, ['swarm', 'shards', 'merges'])
-    case 'pairs':
-      return sharded(withPairs, ['shards'])
-    case 'pairMerges':
-      return sharded(withPairMerges, ['pairs'])
-    case 'shardUpgrades':
-      return sharded(withUpgrades)
     case 'links':
       // The times that a cluster has by default: what is measured is how long its clients go without an answer.
       return {
@@ -577,4 +448,11 @@ export const PROFILES = [
   'leasedWrites',
   'stragglers',
   'detours',
+  'staleMaps',
+  'lateReplies',
+  'stalledStores',
+  'halfJoined',
+  'lastCopies',
+  'quickMerges',
+  'lags',
 ] as const

@@ -64,6 +64,10 @@ export interface ClusterOptions {
   readonly handsOver?: boolean
   /** The cluster goes back and forth between two members and one, and each removal comes with a split. */
   readonly pairs?: boolean
+  /** With a merge instead. */
+  readonly removesAfterMerge?: boolean
+  /** Members are changed through members that run. Otherwise through any machine, so many changes are refused. */
+  readonly asksRunning?: boolean
   /** A shard with more bytes is split by itself; 0: none is, and none for its load either. */
   readonly splitBytes: number
   /** A shard with so many requests in half a second, and far more than the others, is split by itself; 0: none is. */
@@ -192,7 +196,7 @@ export interface FaultOptions {
   /** A turn of a node takes up to so much longer. Absent: it does not. */
   readonly slowTurnMax?: Micros
   /** Single kinds of messages are late; see node/stragglers.ts. */
-  readonly stragglers?: boolean
+  readonly stragglers?: StragglerFaults
   readonly links: LinkFaults
   readonly partition: Recurring & { readonly kinds: readonly PartitionKind[] }
   readonly clog: Recurring
@@ -212,8 +216,20 @@ export interface FaultOptions {
   readonly transfer: Recurring
   /** The leader of the meta group, which gives out the revisions, is killed or stands still. */
   readonly oracle: Recurring
+  /** A new member crashes that has the snapshot of a shard, and none of the meta group yet. Absent: only by chance. */
+  readonly halfJoined?: Recurring
   /** Leaders that do not notice that they were deposed. */
   readonly deposed: Recurring
+}
+
+export type StragglerKind = 'appends' | 'snapshots' | 'chunks' | 'requests' | 'replies'
+
+export interface StragglerFaults {
+  readonly kinds: readonly StragglerKind[]
+  /** Chance that a spell of waiting begins, for a topic that was silent and for one that was not. */
+  readonly rareChance: number
+  readonly busyChance: number
+  readonly lastsMax: Micros
 }
 
 /** Chances are per operation. */
@@ -236,6 +252,8 @@ export interface DiskFaults {
   readonly sectorChance?: number
   /** A scan of the state store takes up to so much longer, and a batch up to ten times that. Absent: neither does. */
   readonly slowScanMax?: Micros
+  /** The state store answers no reads for a while, so Raft goes on and nothing more is applied. Absent: it always answers. */
+  readonly stall?: Recurring
   /** Pages that may come from the scan cache end early. */
   readonly shortPages?: boolean
 }

@@ -6,10 +6,12 @@ import {
   decodeWork,
   isOperation,
   type Entry,
+  type GroupConfig,
   type GroupId,
   type Index,
   type KeyRange,
   type LeaseId,
+  type NodeId,
   type Op,
   type Revision,
   type RevisionEvents,
@@ -24,6 +26,7 @@ import { ownsCommand, SPLIT_BASE } from '@kvorum/machine'
 import { decodeConfig, isJoint } from '@kvorum/raft'
 import { evaluate } from '../check/kvReference.js'
 import { Truth } from '../check/kvView.js'
+import { isVoter } from '../invariants/ledger.js'
 import { TransactionEnds, type Outcomes } from '../invariants/transactionEnds.js'
 import { LeaseTruth } from './leaseTruth.js'
 import { Refusals, wantedBy } from './refusals.js'
@@ -54,6 +57,8 @@ export interface Beginning {
   readonly range: KeyRange | null
   /** Writes have a revision before they are in the log. */
   readonly oracle?: boolean
+  /** The nodes whose replicas vote; absent: they are not followed until they change. */
+  readonly voters?: readonly NodeId[]
   /** Of transactions, in all groups. */
   readonly outcomes: Outcomes
 }
@@ -79,6 +84,8 @@ export class GroundTruth {
   /** Before the first entry: of a right half its birth. */
   readonly base: Index
   range: KeyRange | null
+  /** The nodes that vote in its newest configuration, or in either half of a joint one. */
+  voters: readonly NodeId[]
   /** Another group has its keys. Replicas that are behind may still apply its log. */
   isAbsorbed = false
   /** The entry that froze it; null: none has. */
@@ -92,12 +99,17 @@ export class GroundTruth {
   #epoch: number
   #joint = false
 
-  constructor(group: GroupId, { range, oracle = false, outcomes }: Beginning, half: Half | null = null) {
+  constructor(
+    group: GroupId,
+    { range, oracle = false, voters = [], outcomes }: Beginning,
+    half: Half | null = null,
+  ) {
     this.group = group
     this.#outcomes = outcomes
     this.#elsewhere = new LeaseTruth(group, this.leases)
     this.#sessions = half?.sessions ?? new SessionTruth(group)
     this.range = range
+    this.voters = voters
     this.base = half === null ? 0 : SPLIT_BASE.index
     this.truth = half?.truth ?? new Truth()
     this.#refusals = half?.refusals ?? new Refusals()
@@ -118,7 +130,7 @@ export class GroundTruth {
   apply(entry: Entry, truthOf: (group: GroupId) => GroundTruth): Deed {
     this.entries.push(entry)
     const { range } = this
-    if (entry.kind === 'config') this.#joint = isJoint(decodeConfig(entry.data))
+    if (entry.kind === 'config') this.#configure(decodeConfig(entry.data))
     if (range === null || entry.kind !== 'normal') return { command: null, refused: false, change: null }
     const command = decodeShardCommand(entry.data)
     const { session, authRevision, stamp } = commandHeader(entry.data)
@@ -147,6 +159,11 @@ export class GroundTruth {
     return { ...deed, stamped: this.#oracle }
   }
 
+  #configure(config: GroupConfig): void {
+    this.#joint = isJoint(config)
+    this.voters = config.replicas.filter(({ id }) => isVoter(config, id)).map(({ node }) => node)
+  }
+
   /** Null: it is refused, or done already. */
   #split({ at, right, epoch }: ShardCommand & { kind: 'split' }, range: KeyRange): Deed | null {
     const isInside = rangeContains(range, at) && compareBytes(at, range.start) > 0
@@ -158,7 +175,12 @@ export class GroundTruth {
     if (epoch <= this.#epoch || !isInside || isBusy) return null
     const start = Buffer.from(at)
     const left = { start: range.start, end: start }
-    const beginning = { range: { start, end: range.end }, oracle: true, outcomes: this.#outcomes }
+    const beginning = {
+      range: { start, end: range.end },
+      oracle: true,
+      voters: this.voters,
+      outcomes: this.#outcomes,
+    }
     const truth = this.truth.split(toKeyString(start))
     const refusals = this.#refusals.split()
     const transactions = this.#transactions.split(left, beginning.range, right)

@@ -2,14 +2,16 @@ import {
   META_GROUP,
   type Entry,
   type GroupId,
-  type KeyRange,
+  type NodeId,
   type Revision,
   type RevisionEvents,
 } from '@kvorum/model'
+import type { ShardDescriptor } from '@kvorum/placement'
 import { Truth } from '../check/kvView.js'
 import { Failure } from '../invariants/failure.js'
 import type { EntryMark } from '../invariants/observation.js'
 import { createOutcomes } from '../invariants/transactionEnds.js'
+import { check } from '../invariants/violation.js'
 import { GroundTruth } from './groundTruth.js'
 
 /** The committed logs of all groups and what they say, those included that splits have made. */
@@ -21,14 +23,16 @@ export class Truths {
   readonly #entries = new Map<GroupId, Map<string, Entry>>()
 
   constructor(
-    shards: readonly { readonly group: GroupId; readonly range: KeyRange }[],
+    shards: readonly ShardDescriptor[],
     options: { readonly oneOrder: boolean; readonly oracle: boolean },
   ) {
     this.whole = options.oneOrder ? new Truth() : null
     const outcomes = createOutcomes()
     this.#born.set(META_GROUP, new GroundTruth(META_GROUP, { range: null, outcomes }))
-    for (const { group, range } of shards)
-      this.#born.set(group, new GroundTruth(group, { range, oracle: options.oracle, outcomes }))
+    for (const { group, range, replicas } of shards) {
+      const voters = replicas.map(({ node }) => node)
+      this.#born.set(group, new GroundTruth(group, { range, oracle: options.oracle, voters, outcomes }))
+    }
   }
 
   /** Those that have not been absorbed. */
@@ -49,6 +53,12 @@ export class Truths {
     const known = this.#born.get(group)
     if (known === undefined) throw new Failure('a group that no log has made', { group })
     return known
+  }
+
+  /** I67: a removed member has been told to stop for good. */
+  dismissed(member: NodeId): void {
+    for (const { group, voters } of this.shards)
+      check(!voters.includes(member), 'I67', () => ({ member, group, voters: voters.join(' ') }))
   }
 
   born(right: GroundTruth): void {

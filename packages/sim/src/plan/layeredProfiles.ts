@@ -1,0 +1,138 @@
+import { withFewReplicas } from './fewReplicas.js'
+import { withCachedScans } from './cachedScans.js'
+import { withFences } from './fences.js'
+import { withLeasedWrites } from './leasedWrites.js'
+import { withLines } from './lines.js'
+import {
+  withDetours,
+  withHalfJoined,
+  withLags,
+  withLastCopies,
+  withLateReplies,
+  withQuickMerges,
+  withStaleMaps,
+  withStalledStores,
+  withStragglers,
+} from './races.js'
+import { withSharedStreams } from './sharedStreams.js'
+import { withTightMemory } from './tightMemory.js'
+import { withHotShards } from './hotShards.js'
+import {
+  withBrokenClocks,
+  withBrokenDisks,
+  withCatchUps,
+  withCrowds,
+  withExpiries,
+  withLaggards,
+  withHandovers,
+  withLongTurns,
+  withMerges,
+  withoutFaults,
+  withPairMerges,
+  withPairs,
+  withQuota,
+  withResends,
+  withShortLogs,
+  withSlowStores,
+  withUpgrades,
+  withUsers,
+  type ShardFaults,
+} from './shardFaults.js'
+
+interface Layer {
+  readonly add: ShardFaults
+  /** Profiles, of which one is drawn. A name that is listed twice is twice as likely. */
+  readonly bases: readonly string[]
+}
+
+/** Profiles that add their faults or their workload to another one. */
+export const LAYERED_PROFILES = {
+  shardDisks: { add: withBrokenDisks, bases: ['shards', 'moves'] },
+  shardClocks: { add: withBrokenClocks, bases: ['shards', 'moves'] },
+  merges: { add: withMerges, bases: ['shards', 'moves', 'sessions'] },
+  resends: { add: withResends, bases: ['sessions'] },
+  expiries: { add: withExpiries, bases: ['shards', 'moves', 'merges'] },
+  slowStores: { add: withSlowStores, bases: ['shards', 'moves'] },
+  shortLogs: { add: withShortLogs, bases: ['shards', 'moves'] },
+  catchUps: { add: withCatchUps, bases: ['shards'] },
+  faultless: { add: withoutFaults, bases: ['links'] },
+  busy: { add: withLongTurns, bases: ['shards', 'moves', 'merges', 'resends', 'members', 'elections'] },
+  handovers: {
+    add: withHandovers,
+    bases: [
+      'merges',
+      'moves',
+      'resends',
+      'expiries',
+      'shortLogs',
+      'shardDisks',
+      'shardClocks',
+      'shardUpgrades',
+      'members',
+      'pairs',
+      'upkeep',
+      'swarm',
+    ],
+  },
+  fewReplicas: {
+    add: withFewReplicas,
+    bases: ['moves', 'resends', 'expiries', 'slowStores', 'shortLogs', 'shardClocks', 'shardUpgrades'],
+  },
+  shardUsers: { add: withUsers, bases: ['shards', 'moves'] },
+  shardQuota: { add: withQuota, bases: ['shards', 'moves'] },
+  crowds: { add: withCrowds, bases: ['swarm', 'powerLoss', 'shards', 'moves', 'merges', 'fewReplicas'] },
+  hotShards: { add: withHotShards, bases: ['shards', 'moves', 'moves', 'shardClocks'] },
+  laggards: { add: withLaggards, bases: ['shards'] },
+  lines: { add: withLines, bases: ['swarm', 'busy', 'moves', 'merges', 'shardDisks'] },
+  leasedWrites: {
+    add: withLeasedWrites,
+    bases: ['shards', 'moves', 'merges', 'merges', 'busy', 'shardUpgrades', 'handovers', 'handovers'],
+  },
+  stragglers: {
+    add: withStragglers,
+    bases: ['merges', 'merges', 'resends', 'resends', 'moves', 'shardUsers', 'handovers'],
+  },
+  detours: { add: withDetours, bases: ['moves'] },
+  staleMaps: { add: withStaleMaps, bases: ['shards', 'moves'] },
+  lateReplies: { add: withLateReplies, bases: ['shards'] },
+  stalledStores: { add: withStalledStores, bases: ['pairs', 'pairs', 'shards', 'moves'] },
+  halfJoined: { add: withHalfJoined, bases: ['shards', 'pairs'] },
+  lastCopies: { add: withLastCopies, bases: ['pairs'] },
+  lags: {
+    add: withLags,
+    bases: [
+      'members',
+      'moves',
+      'merges',
+      'resends',
+      'expiries',
+      'shortLogs',
+      'fewReplicas',
+      'pairMerges',
+      'shardDisks',
+      'shardUpgrades',
+      'shardUsers',
+      'shardQuota',
+      'leasedWrites',
+      'sharedStreams',
+      'tightMemory',
+    ],
+  },
+  quickMerges: { add: withQuickMerges, bases: ['resends'] },
+  fences: { add: withFences, bases: ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'] },
+  sharedStreams: {
+    add: withSharedStreams,
+    bases: ['shards', 'moves', 'merges', 'fewReplicas', 'laggards', 'powerLoss', 'rowRot'],
+  },
+  tightMemory: {
+    add: withTightMemory,
+    bases: ['shards', 'moves', 'merges', 'crowds', 'sharedStreams', 'shardDisks'],
+  },
+  cachedScans: { add: withCachedScans, bases: ['swarm', 'shards', 'merges'] },
+  pairs: { add: withPairs, bases: ['shards'] },
+  pairMerges: { add: withPairMerges, bases: ['pairs'] },
+  shardUpgrades: { add: withUpgrades, bases: ['shards', 'moves'] },
+} as const satisfies Record<string, Layer>
+
+export const isLayered = (name: string): name is keyof typeof LAYERED_PROFILES =>
+  Object.hasOwn(LAYERED_PROFILES, name)
