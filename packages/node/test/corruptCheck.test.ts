@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { ALL_KEYS, groupId, leaseId, nodeId, utf8, type NodeId, type StoreHash } from '@kvorum/model'
 import { statusOf, type MaintenanceOptions } from '@kvorum/node'
 import { rangesBetween } from '@kvorum/placement'
-import { createChecking } from '#src/state/checking.js'
+import { createChecking, isUnchecked } from '#src/state/checking.js'
 import { verdictOf } from '#src/upkeep/comparison.js'
 import { judgeHashes } from '#src/upkeep/hashVerdict.js'
 import { NO_MAINTENANCE } from '#src/state/maintenance.js'
@@ -367,6 +367,43 @@ t.test('at the start: of several shards a leader gives away only the one whose c
   cluster.until(() => ![undefined, first].includes(cluster.leaderOf(1)), 3_000)
   cluster.run(1_000)
   for (const group of others) t.equal(cluster.leaderOf(group), first, `${group}`)
+})
+
+function withShards(count: number): MiniCluster {
+  const corruptCheck = { ...NO_MAINTENANCE.corruptCheck, atStart: true }
+  const ranges = rangesBetween(Array.from({ length: count - 1 }, (_, i) => utf8(`k${100 + i}`)))
+  return new MiniCluster({ ranges, oracle: true, maintenance: { corruptCheck } })
+}
+
+const uncheckedOf = ({ state }: MiniNode): number[] =>
+  [...state.groups.values()].filter(isUnchecked).map(({ id }) => id)
+
+t.test('at the start: a shard does not wait a second for its turn', async t => {
+  const cluster = withShards(40)
+  cluster.run(2_500)
+  t.strictSame(cluster.nodes.flatMap(uncheckedOf), [])
+})
+
+t.test('at the start: members that all hash slowly still answer each other', async t => {
+  const cluster = withShards(30)
+  for (const node of cluster.nodes) node.storeDelay = 300
+  cluster.run(20_000)
+  t.strictSame(cluster.nodes.flatMap(uncheckedOf), [])
+})
+
+t.test('at the start: checks that cannot be decided do not keep other shards from theirs', async t => {
+  const cluster = withShards(12)
+  cluster.until(() => cluster.nodes.flatMap(uncheckedOf).length === 0, 10_000)
+  const [late, ...others] = cluster.nodes as [MiniNode, ...MiniNode[]]
+  const stuck = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]
+  // Hashes of different epochs cannot be compared.
+  for (const { state } of others)
+    for (const id of stuck) state.groups.get(groupId(id))!.machine.shard!.epoch++
+  late.storeDelay = 300
+  for (const { checking } of late.state.groups.values())
+    Object.assign(checking, createChecking(late.state.options.maintenance))
+  cluster.run(8_000)
+  t.strictSame(uncheckedOf(late), stuck)
 })
 
 t.test('at the start: a leader whose check takes long makes room for others', async t => {

@@ -560,4 +560,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'two unchecked members handed a shard to each other, so neither waited long enough for a dead one',
   },
+  {
+    seed: 1007,
+    profile: 'lastCopies',
+    draw: 13,
+    found: 'startup checks that could not be decided took every hash, so the other shards were never checked',
+  },
 ]

@@ -7,6 +7,8 @@ import type { HashVerdict } from './hashVerdict.js'
 
 /** A check at the start that could not be decided is tried again after this long. */
 const START_AGAIN_MS = 1_000
+/** Checks at the start leave the other hashes for members that start at the same time, and ask this one. */
+const START_HASHES_MAX = LIMITS.hashesMax / 2
 /** A later check that left somebody out is repeated once after this long, for those who were a moment late. */
 const REPEAT_MS = 5_000
 /** So often members that differ are compared again, while those who could tell which one is right give no hash. */
@@ -30,11 +32,25 @@ export function driveChecks(turn: Turn): void {
   const { atStart, everyMs, afterCompactionMs } = turn.state.options.maintenance.corruptCheck
   const checksLater = everyMs > 0 || afterCompactionMs > 0
   if (!atStart && !checksLater) return
+  const due: Group[] = []
   for (const group of turn.state.groups.values()) {
     if (group.range === null || group.quarantined !== null) continue
-    if (!checksLater && group.checking.trusted && group.checking.comparison === null) continue
-    if (!group.checking.trusted) checkAtStart(turn, group)
-    else checkLater(turn, group)
+    const { checking } = group
+    if (!checking.trusted) checkAtStart(turn, group)
+    else if (checksLater || checking.comparison !== null) checkLater(turn, group)
+    if (!checking.trusted && checking.comparison === null && turn.now >= checking.startAt) due.push(group)
+  }
+  beginStartChecks(turn, due)
+}
+
+/** The shard that has waited longest goes first, so that checks which cannot be decided do not keep the others waiting. */
+function beginStartChecks(turn: Turn, due: readonly Group[]): void {
+  for (const group of due.toSorted((a, b) => a.checking.startAt - b.checking.startAt)) {
+    if (turn.state.hashes >= START_HASHES_MAX) return
+    if (!canReachMost(turn, group)) continue
+    const { checking } = group
+    checking.startAt = turn.now + START_AGAIN_MS
+    checking.comparison = beginComparison(turn, group, 0, checking.patienceMs)
   }
 }
 
@@ -44,12 +60,7 @@ function checkAtStart(turn: Turn, group: Group): void {
   else if (checking.leadsSince === 0) checking.leadsSince = turn.now
   if (leads(group)) noteSilence(turn, group)
   const { comparison } = checking
-  if (comparison === null) {
-    if (turn.now < checking.startAt || !canReachMost(turn, group)) return
-    checking.startAt = turn.now + START_AGAIN_MS
-    checking.comparison = beginComparison(turn, group, 0, checking.patienceMs)
-    return
-  }
+  if (comparison === null) return
   const verdict = verdictOf(turn, group, comparison)
   if (verdict !== null && (isDecided(turn, group, verdict) || isOnlySource(turn, group, verdict))) {
     checking.comparison = null
