@@ -1,11 +1,11 @@
 import t, { type Test } from 'tap'
-import { leaseId, LEVEL, nodeId, type ClientRequest } from '@kvorum/model'
+import { leaseId, LEVEL, nodeId, pointRange, utf8, type ClientRequest } from '@kvorum/model'
 import { joinAnswer } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION } from '@kvorum/placement'
 import { metaOf, split, valuesAt } from './merges.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, put, reply } from './requests.js'
-import { puts, threeShards } from './threeShards.js'
+import { puts, revisionOf, threeShards } from './threeShards.js'
 
 /** A member can know of several shards before any of its replicas says that the oracle assigns revisions. */
 
@@ -52,8 +52,7 @@ t.test('a member that has just restarted', async t => {
   serves(t, node)
 })
 
-t.test('a member that has just joined', async t => {
-  const cluster = threeShards()
+function join(cluster: MiniCluster): MiniNode {
   const first = cluster.leaderOf(0)!
   const peerUrls = ['http://n4']
   const command = encodeMetaCommand({
@@ -63,7 +62,24 @@ t.test('a member that has just joined', async t => {
     learner: false,
     strict: false,
   })
-  reply(cluster.ask(first, GRANT))
   reply(cluster.ask(first, { kind: 'meta', command }))
-  serves(t, cluster.join(joinAnswer(first.state, { peerUrls, incarnation: NO_INCARNATION, level: LEVEL })))
+  return cluster.join(joinAnswer(first.state, { peerUrls, incarnation: NO_INCARNATION, level: LEVEL }))
+}
+
+t.test('a member that has just joined', async t => {
+  const cluster = threeShards()
+  reply(cluster.ask(cluster.leaderOf(0)!, GRANT))
+  serves(t, join(cluster))
+})
+
+t.test('serializable reads through a member that waits for its first snapshots do not go back', async t => {
+  const cluster = threeShards()
+  for (const key of ['a', 'z']) reply(cluster.ask(cluster.leaderOf(0)!, put(key, '1')))
+  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  const node = join(cluster)
+  cluster.run(1_000)
+  const revisionAt = (key: string): number => revisionOf(cluster.ask(node, get(pointRange(utf8(key)), true)))
+  const newest = revisionAt('z')
+  t.equal(revisionAt('a'), newest)
+  t.equal(metaOf(node), null, 'it has had no snapshot')
 })

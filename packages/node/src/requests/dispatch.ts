@@ -12,7 +12,13 @@ import {
   type NodeId,
   type Term,
 } from '@kvorum/model'
-import { decodeMetaCommand, metaCommandLevel, routeRanges, shardOf } from '@kvorum/placement'
+import {
+  decodeMetaCommand,
+  metaCommandLevel,
+  routeRanges,
+  servesDenseReads,
+  shardOf,
+} from '@kvorum/placement'
 import { failCall, finishCall, openCall, type Call } from '../calls/calls.js'
 import { isPhysicalCompaction } from '../calls/extensions.js'
 import { canForwardTo, forwardCall, takeBack } from '../calls/forwarding.js'
@@ -349,6 +355,7 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   else if (isUnchecked(group) && isAsked(call)) awaitCheck(turn, group, call)
   else if (request.kind === 'leaseList') readLocally(turn, group, call)
   else if (request.kind === 'read' && request.at !== undefined) readAt(turn, group, call, request.at.index)
+  else if (isSerializable(request) && takesOracleRevisions(group)) queueRead(turn, group, call)
   else if (isSerializable(request) && hasReadNewer(group)) askFilled(turn, group, call)
   else if (isSerializable(request)) readLocally(turn, group, call)
   else if (answersAged(turn, group, call)) return
@@ -388,6 +395,12 @@ const mayBeLentSoon = ({ state, now }: Turn): boolean =>
   state.shards.shards.length > 1 && levelInUse(state) < LENDS_FROM_LEVEL && now < state.levels.unlentUntil
 
 const isSerializable = (request: ClientRequest): boolean => request.kind === 'read' && request.serializable
+
+/**
+ * A member that does not know of the oracle yet routes a serializable read straight to such a shard. Its last revision may be below
+ * what the member has told clients of another shard, so the read is served as a linearizable one.
+ */
+const takesOracleRevisions = ({ machine }: Group): boolean => !servesDenseReads(machine.revisions.mode)
 
 /** Of the only shard. The next pages are serializable reads at its revision. */
 const isFirstPage = (request: ClientRequest): boolean =>
