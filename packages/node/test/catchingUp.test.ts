@@ -74,6 +74,22 @@ t.test('many shards are filled a few at a time', async t => {
   for (const key of keys) t.match(pairs(cluster.ask(member, get(pointRange(utf8(key))))), [`${key}=39@`])
 })
 
+t.test('a member does not wait ten seconds for the snapshot of a leader that has been replaced', async t => {
+  const cluster = new MiniCluster({ limits: SHORT_LOG })
+  const first = leader(cluster)
+  const member = cluster.nodes.find(node => node !== first)!
+  leaveBehind(cluster, member, ['a'])
+  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  member.restart()
+  cluster.until(() => member.state.groups.get(FIRST)?.installing?.phase === 'pulling')
+  cluster.run(3_000)
+  t.equal(timesSaid(member, 'Installing a snapshot'), 1, 'a slow leader is waited for')
+  first.kill()
+  cluster.isLost = () => false
+  cluster.run(2_000)
+  t.equal(timesSaid(member, 'Snapshot installed'), 1)
+})
+
 t.test('an install that ends before its first rows does not clear the store again', async t => {
   const cluster = new MiniCluster({ limits: SHORT_LOG })
   const first = leader(cluster)

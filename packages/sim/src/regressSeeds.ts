@@ -566,4 +566,17 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     draw: 13,
     found: 'startup checks that could not be decided took every hash, so the other shards were never checked',
   },
+  {
+    seed: 2000,
+    profile: 'stalledStores',
+    draw: 13,
+    found: 'serializable reads through a member that had just joined went back to a lower revision',
+  },
+  {
+    seed: 2096,
+    profile: 'halfJoined',
+    draw: 13,
+    found:
+      'a replica waited ten seconds for the snapshot of a dead leader, while a new shard needed its vote',
+  },
 ]

@@ -4,6 +4,7 @@ import {
   type KeyRange,
   rangeCovers,
   type LogBase,
+  type Millis,
   type NodeId,
   type ReplicaId,
   type SnapshotMeta,
@@ -28,7 +29,7 @@ import { rosterApplied } from '../members/roster.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
 import { forgetState, hasState, keepFoundings, loadGroup } from '../state/groupMachine.js'
-import { nodeOfReplica } from '../state/membership.js'
+import { leaderNode, nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
 import { clearRows } from '../store/clearRows.js'
@@ -207,7 +208,14 @@ export function driveInstall(turn: Turn, group: Group): void {
       chunk: installing.chunk,
     })
   }
-  if (installing.phase === 'pulling' && turn.now - installing.lastHeardAt > SILENCE_MS) giveUp(turn, group)
+  const isSilent = turn.now - installing.lastHeardAt > patienceMs(turn.state, group, installing)
+  if (installing.phase === 'pulling' && isSilent) giveUp(turn, group)
+}
+
+/** Starting over is costly, so a sender gets much time. Not so one that is unreachable and has a successor. */
+function patienceMs({ peers, options }: NodeState, group: Group, { from }: Installing): Millis {
+  const isReplaced = (leaderNode(group) ?? from) !== from && peers.get(from)?.connected !== true
+  return isReplaced ? Math.min(SILENCE_MS, options.electionTimeoutMs) : SILENCE_MS
 }
 
 /** Raft asks its leader for another snapshot; until then the shard stays half-installed. */
