@@ -4,6 +4,7 @@ import {
   groupId,
   type GroupId,
   type Index,
+  type NodeId,
   META_GROUP,
   toKeyString,
   type Op,
@@ -140,6 +141,11 @@ export class Observer {
     }
     for (const group of state.groups.values()) this.#replica(view, group)
     return view
+  }
+
+  /** A removed member stops for good. */
+  dismissed(member: NodeId): void {
+    this.truths.dismissed(member, this.invariants.ledger)
   }
 
   /** Groups come while a node runs, too: by splits, and by the map. */

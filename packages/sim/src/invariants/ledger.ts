@@ -1,4 +1,13 @@
-import type { GroupConfig, GroupId, HardState, Incarnation, Index, ReplicaId, Term } from '@kvorum/model'
+import type {
+  GroupConfig,
+  GroupId,
+  HardState,
+  Incarnation,
+  Index,
+  NodeId,
+  ReplicaId,
+  Term,
+} from '@kvorum/model'
 import type { Station } from '../network/partition.js'
 import { LogShadow } from './logShadow.js'
 import type { At, ConfigAt, EntryMark, Observation, Positions, ReplicaObservation } from './observation.js'
@@ -207,3 +216,6 @@ export function isQuorum(config: GroupConfig, agrees: (replica: ReplicaId) => bo
 
 export const isVoter = ({ voters, outgoing }: GroupConfig, replica: ReplicaId): boolean =>
   voters.includes(replica) || outgoing.includes(replica)
+
+export const votingNodes = (config: GroupConfig): NodeId[] =>
+  config.replicas.filter(({ id }) => isVoter(config, id)).map(({ node }) => node)

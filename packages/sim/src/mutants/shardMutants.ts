@@ -407,7 +407,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false && names(',
     profile: 'stalledStores',
     draw: 13,
-    seeds: [24],
+    seeds: [329],
+    breaks: 'I67',
     test: 'node/dist/test/leaving.test.js',
   },
   {

@@ -459,7 +459,7 @@ export class SimNode {
     // No fault takes acknowledged entries away unnoticed, so this would be a false alarm.
     if (reason === LOST_ENTRIES || (!this.damaged && !this.errorInjected && !told))
       throw new Failure('fatal', { node: this.station, reason })
-    if (reason === REFUSAL_SENTENCES.removedMember) this.world.observer.truths.dismissed(this.id)
+    if (reason === REFUSAL_SENTENCES.removedMember) this.world.observer.dismissed(this.id)
     this.#end('failed')
   }
 

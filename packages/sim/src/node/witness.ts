@@ -4,14 +4,13 @@ import type { Observer } from '../cluster/observer.js'
 /** Who is told what nodes do. An observer judges it, too. */
 export type Witness = Pick<
   Observer,
-  'begin' | 'ended' | 'persisted' | 'afterTurn' | 'storeSynced' | 'mark' | 'resumed'
+  'begin' | 'ended' | 'persisted' | 'afterTurn' | 'storeSynced' | 'mark' | 'resumed' | 'dismissed'
 > & {
   readonly invariants: Pick<Observer['invariants'], 'observe'>
   readonly members: { isRemoved(node: NodeId): boolean }
   /** Whose state is to be read from the disks for it. */
   readonly truths: {
     readonly ever: readonly { readonly group: GroupId; readonly range: KeyRange | null }[]
-    dismissed(member: NodeId): void
   }
 }
 
@@ -28,5 +27,6 @@ export const NO_WITNESS: Witness = {
   mark: ({ index, term }) => ({ index, term }) as ReturnType<Observer['mark']>,
   invariants: { observe: nothing },
   members: { isRemoved: () => false },
-  truths: { ever: [], dismissed: nothing },
+  truths: { ever: [] },
+  dismissed: nothing,
 }

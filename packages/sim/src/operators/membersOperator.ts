@@ -393,6 +393,8 @@ export class MembersOperator {
     if (members.some(member => member?.wiped !== false || member.status === 'failed')) return false
     if ([...this.#doubtful.keys()].some(node => !this.#cluster.observer.members.isRemoved(node))) return false
     if (!this.#shardsGoOnWithout(lost)) return false
+    // While all members are down or loading, nothing below would object.
+    if (nodes.every(({ state }) => (state?.groups.get(META_GROUP)?.raft ?? null) === null)) return false
     return nodes.every(node =>
       [...(node.state?.groups.values() ?? [])].every(({ raft, machine: { config } }) => {
         const inForce = raft?.config ?? config?.value

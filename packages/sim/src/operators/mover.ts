@@ -75,7 +75,10 @@ export class Mover {
     const stay = placed.nodes.filter(() => random.chance(0.7))
     const come = random.shuffle(others).slice(0, Math.max(1, placed.nodes.length - stay.length))
     const nodes = [...come, ...stay].slice(0, placed.nodes.length).sort((a, b) => (a < b ? -1 : 1))
-    const override = this.#cluster.plan.swarm.cluster.overridesMoves === true
+    const { draw, swarm } = this.#cluster.plan
+    // A shard with two replicas does not survive the loss of one.
+    if (draw >= 14 && swarm.cluster.replacesDamaged && nodes.length < placed.nodes.length) return null
+    const override = swarm.cluster.overridesMoves === true
     return { kind: 'placeShard', group: placed.group, before: placed.nodes, nodes, override }
   }
 

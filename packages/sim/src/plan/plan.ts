@@ -21,6 +21,7 @@ import type { UpkeepOptions } from './swarmUpkeep.js'
 /** Everything a run is made of, drawn from its seed. */
 export interface RunPlan {
   readonly seed: number
+  readonly draw: Draw
   readonly swarm: SwarmOptions
   readonly warmUp: Micros
   readonly safetyTime: Micros
@@ -82,6 +83,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
   const groups = [META_GROUP, ...shardsOf(swarm).map(({ group }) => group)]
   return {
     seed,
+    draw,
     swarm,
     warmUp: own.int(0, 3 * SECOND),
     safetyTime: time,

@@ -26,7 +26,7 @@ import { ownsCommand, SPLIT_BASE } from '@kvorum/machine'
 import { decodeConfig, isJoint } from '@kvorum/raft'
 import { evaluate } from '../check/kvReference.js'
 import { Truth } from '../check/kvView.js'
-import { isVoter } from '../invariants/ledger.js'
+import { votingNodes } from '../invariants/ledger.js'
 import { TransactionEnds, type Outcomes } from '../invariants/transactionEnds.js'
 import { LeaseTruth } from './leaseTruth.js'
 import { Refusals, wantedBy } from './refusals.js'
@@ -161,7 +161,7 @@ export class GroundTruth {
 
   #configure(config: GroupConfig): void {
     this.#joint = isJoint(config)
-    this.voters = config.replicas.filter(({ id }) => isVoter(config, id)).map(({ node }) => node)
+    this.voters = votingNodes(config)
   }
 
   /** Null: it is refused, or done already. */

@@ -7,8 +7,10 @@ import {
   type RevisionEvents,
 } from '@kvorum/model'
 import type { ShardDescriptor } from '@kvorum/placement'
+import { decodeConfig } from '@kvorum/raft'
 import { Truth } from '../check/kvView.js'
 import { Failure } from '../invariants/failure.js'
+import { votingNodes, type Ledger } from '../invariants/ledger.js'
 import type { EntryMark } from '../invariants/observation.js'
 import { createOutcomes } from '../invariants/transactionEnds.js'
 import { check } from '../invariants/violation.js'
@@ -56,9 +58,22 @@ export class Truths {
   }
 
   /** I67: a removed member has been told to stop for good. */
-  dismissed(member: NodeId): void {
-    for (const { group, voters } of this.shards)
-      check(!voters.includes(member), 'I67', () => ({ member, group, voters: voters.join(' ') }))
+  dismissed(member: NodeId, ledger: Ledger): void {
+    for (const truth of this.shards) {
+      const voters = this.#committedVoters(truth, ledger)
+      check(!voters.includes(member), 'I67', () => ({ member, group: truth.group, voters: voters.join(' ') }))
+    }
+  }
+
+  /** A configuration is final once it is committed, even if stalled stores keep every replica from applying it. */
+  #committedVoters({ group, applied, voters }: GroundTruth, ledger: Ledger): readonly NodeId[] {
+    const { committed } = ledger.group(group)
+    let newest = voters
+    for (let index = applied + 1; committed.has(index); index++) {
+      const entry = this.entryOf(group, committed.get(index)!.entry)
+      if (entry?.kind === 'config') newest = votingNodes(decodeConfig(entry.data))
+    }
+    return newest
   }
 
   born(right: GroundTruth): void {
