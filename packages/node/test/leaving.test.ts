@@ -60,6 +60,12 @@ t.test('a half joined member that is removed while it is down can start and let 
 
   const own = newcomer.state.identity.incarnation
   for (const other of [NO_INCARNATION, incarnation(own + 1n)]) t.equal(told(other).kind, 'refused')
+  const peer = founder.state.peers.get(node)!
+  const { record } = peer
+  peer.record = null
+  t.equal(told(own).kind, 'later', 'a member that has never seen its directory leaves the answer to others')
+  t.equal(told(NO_INCARNATION).kind, 'refused')
+  peer.record = record
   const answer = told(own)
   if (answer.kind !== 'member') throw new Error('it was not told who it is')
   newcomer.bootstrap = newcomerBootstrap(answer, { hasRunBefore: true })

@@ -1,5 +1,5 @@
 import type { JoinAnswer, JoinRequest, Level, NodeId, ReplicaId } from '@kvorum/model'
-import { isTaken, seatOf, type MetaState } from '@kvorum/placement'
+import { isTaken, NO_INCARNATION, seatOf, type MetaState } from '@kvorum/placement'
 import { metaOf } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
 
@@ -16,6 +16,7 @@ export function joinAnswer(state: NodeState, request: JoinRequest): JoinAnswer {
   if (leaving !== undefined) return welcome(state, meta, leaving, request)
   const record = meta.nodes.find(node => node.peerUrls.some(url => peerUrls.includes(url)))
   const seat = record === undefined ? undefined : seatOf(meta, record.id)
+  if (record === undefined && mayBeLeaving(state, meta, request)) return { kind: 'later' }
   if (record === undefined || seat === undefined) return { kind: 'refused', reason: NOT_ADDED }
   // A founder that starts late, and can begin as one.
   if (adds === true && seat.founder && !isTaken(seat)) return { kind: 'later' }
@@ -34,6 +35,17 @@ const leavingMember = (state: NodeState, { incarnation }: JoinRequest): Seated |
   metaOf(state)?.membership.removed.find(
     ({ node, replica }) => replica !== 0 && state.peers.get(node)?.record?.incarnation === incarnation,
   )
+
+/** A removed member that a group may still need, and whose directory this node has never seen. Another member can tell. */
+function mayBeLeaving(state: NodeState, meta: MetaState, { peerUrls, incarnation }: JoinRequest): boolean {
+  if (incarnation === NO_INCARNATION) return false
+  return meta.membership.removed.some(
+    former =>
+      former.peerUrls.some(url => peerUrls.includes(url)) &&
+      (state.peers.get(former.node)?.record ?? null) === null &&
+      !state.rosterDuty.turnedAway.includes(former.node),
+  )
+}
 
 function welcome(state: NodeState, meta: MetaState, seat: Seated, { level }: JoinRequest): JoinAnswer {
   if (level < meta.level) return { kind: 'refused', reason: tooOld(meta.level, level) }
