@@ -16,6 +16,7 @@ import {
 } from './races.js'
 import { withSharedStreams } from './sharedStreams.js'
 import { withTightMemory } from './tightMemory.js'
+import { withFilling } from './filling.js'
 import { withHotShards } from './hotShards.js'
 import {
   withBrokenClocks,
@@ -116,6 +117,23 @@ export const LAYERED_PROFILES = {
       'leasedWrites',
       'sharedStreams',
       'tightMemory',
+    ],
+  },
+  filling: {
+    add: withFilling,
+    bases: [
+      'members',
+      'shards',
+      'moves',
+      'merges',
+      'resends',
+      'expiries',
+      'shardUsers',
+      'shardQuota',
+      'leasedWrites',
+      'sharedStreams',
+      'fences',
+      'lines',
     ],
   },
   quickMerges: { add: withQuickMerges, bases: ['resends'] },

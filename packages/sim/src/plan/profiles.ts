@@ -455,4 +455,5 @@ export const PROFILES = [
   'lastCopies',
   'quickMerges',
   'lags',
+  'filling',
 ] as const

@@ -165,6 +165,8 @@ export interface WorkloadOptions {
   readonly losesAnswers?: boolean
   /** Clients cancel some of their reads and writes, up to so long after sending them. */
   readonly cancelsWithin?: Micros
+  /** Clients and watchers go to members that wait for a snapshot. */
+  readonly prefersFilling?: boolean
   /** Now and then so many leases are granted at once, and left to expire together. */
   readonly leaseBurst?: number
   /** Lists and accounts of one transaction lie in all groups; else there are no accounts. */

@@ -19,6 +19,7 @@ import type { Random } from '../determinism/random.js'
 import { MILLISECOND, type Micros, type Timer } from '../determinism/schedule.js'
 import type { Answered } from '../node/nodeConfig.js'
 import type { SimNode } from '../node/simNode.js'
+import { preferredNodes } from './fillingNodes.js'
 import { refusalCheck } from './refusals.js'
 import { toClientRequest } from './requests.js'
 import { sendAs } from './userEdge.js'
@@ -75,6 +76,7 @@ export class Client {
       if (timer !== null) schedule.cancel(timer)
       checkRefusal(outcome)
       if (outcome.kind !== 'ok') this.#disappointed()
+      this.#mayPrefer()
       done(outcome, call)
     }
     const back = (outcome: Outcome): void => {
@@ -234,6 +236,12 @@ export class Client {
 
   #disappointed(): void {
     if (this.random.chance(0.7)) this.#connect(this.random.pick(this.#nodes))
+  }
+
+  #mayPrefer(): void {
+    const preferred = preferredNodes(this.cluster, this.#nodes)
+    if (preferred.length === 0 || preferred.includes(this.#node)) return
+    if (this.random.chance(0.2)) this.#connect(this.random.pick(preferred))
   }
 
   #connect(node: SimNode): void {

@@ -8,6 +8,7 @@ import type { SimNode } from '../node/simNode.js'
 import type { Area } from '../plan/plan.js'
 import { drawWatch } from './drawWatch.js'
 import { watchAs } from './userEdge.js'
+import { pickNode } from './fillingNodes.js'
 
 interface Connection {
   readonly node: SimNode
@@ -81,7 +82,7 @@ export class SharedStream {
 
   #step(): void {
     const connection = this.#connection
-    if (connection === null) this.#connect(this.#random.pick(this.#cluster.nodes))
+    if (connection === null) this.#connect(pickNode(this.#cluster, this.#random))
     else if (this.#isLost(connection.node) || this.#movesOn()) {
       connection.node.closeStream(connection.id)
       this.#connection = null

@@ -8,6 +8,7 @@ import type { Area } from '../plan/plan.js'
 import { drawWatch } from './drawWatch.js'
 import { SharedStream } from './sharedStream.js'
 import { watchAs } from './userEdge.js'
+import { pickNode } from './fillingNodes.js'
 
 /** Clients that watch: from now or from the past, resuming at another node when a stream is lost. */
 export class Watchers {
@@ -106,8 +107,7 @@ export class Watching {
   }
 
   #open(): void {
-    const { nodes } = this.#cluster
-    const node = this.#random.pick(nodes)
+    const node = pickNode(this.#cluster, this.#random)
     const attempt = ++this.#attempt
     if (this.#isLost(node)) {
       this.#retry()
