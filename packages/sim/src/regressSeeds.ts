@@ -579,4 +579,10 @@ export const REGRESS_SEEDS: readonly RegressSeed[] = [
     found:
       'a replica waited ten seconds for the snapshot of a dead leader, while a new shard needed its vote',
   },
+  {
+    seed: 3039,
+    profile: 'stalledStores',
+    draw: 14,
+    found: 'a removed member whose vote was still needed was turned away by one that had never seen it',
+  },
 ]
