@@ -253,7 +253,9 @@ export class MembersOperator {
       const bound = this.#latest.members.some(({ node, incarnation }) => {
         return node === newcomer.id && incarnation !== 0n
       })
-      if (!bound && newcomer.status === 'down' && this.#random.chance(0.5)) {
+      // Once it is removed, the members do not say whether it has voted.
+      const mayBeNeeded = this.#cluster.plan.draw >= 14 && this.#latest.removed.includes(newcomer.id)
+      if (!bound && !mayBeNeeded && newcomer.status === 'down' && this.#random.chance(0.5)) {
         this.#cluster.coverage.mark('newcomer wiped')
         newcomer.wipe()
       }

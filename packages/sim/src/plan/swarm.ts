@@ -42,7 +42,7 @@ export interface SwarmOptions {
  *    11   clients give up their session and open another
  *    12   reads that may be so old; in the profile `moves`: members in zones
  *    13   leaders hand over among the other faults
- *    14   a move leaves no shard with fewer replicas where a damaged log may cost it another
+ *    14   no move shrinks a shard that may lose a log to damage; a newcomer that was removed keeps its disk
  */
 export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14] as const
 export type Draw = (typeof DRAWS)[number]
