@@ -8,8 +8,9 @@ const LATE: readonly (readonly StragglerKind[])[] = [['snapshots'], ['chunks'], 
 /** Members join, or come back behind the purged log, and wait long for their snapshots. Clients and watchers prefer those members. */
 export const withFilling: ShardFaults = (base, random) => {
   const { cluster, tuning, workload, faults } = base
-  // Whoever makes room, or waits for rights, counts on all members being there.
-  const mayJoin = base.users === null && base.quota === null && random.chance(0.6)
+  // Whoever makes room, or waits for rights, counts on all members being there. So does a shard with a damaged replica.
+  const needsAll = base.users !== null || base.quota !== null || cluster.replacesDamaged
+  const mayJoin = !needsAll && random.chance(0.6)
   return {
     ...base,
     cluster: { ...cluster, asksRunning: true },
