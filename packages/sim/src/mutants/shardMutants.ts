@@ -214,7 +214,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'shards',
     draw: 7,
-    seeds: [9],
+    seeds: [28],
     breaks: 'I41',
   },
   {
@@ -305,7 +305,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [6],
+    seeds: [10],
     test: 'machine/dist/test/sharedHistory.test.js',
     breaks: 'I62',
   },
@@ -364,7 +364,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'mapChanged: false',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [16],
+    seeds: [57],
     test: 'node/dist/test/joiningAgain.test.js',
   },
   {
