@@ -74,7 +74,8 @@ t.test('many shards are filled a few at a time', async t => {
   for (const key of keys) t.match(pairs(cluster.ask(member, get(pointRange(utf8(key))))), [`${key}=39@`])
 })
 
-t.test('a member does not wait ten seconds for the snapshot of a leader that has been replaced', async t => {
+/** A member asks the leader for the first chunk of a snapshot, and all chunks are lost. */
+function waitingForChunks(): { cluster: MiniCluster; first: MiniNode; member: MiniNode } {
   const cluster = new MiniCluster({ limits: SHORT_LOG })
   const first = leader(cluster)
   const member = cluster.nodes.find(node => node !== first)!
@@ -82,6 +83,11 @@ t.test('a member does not wait ten seconds for the snapshot of a leader that has
   cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
   member.restart()
   cluster.until(() => member.state.groups.get(FIRST)?.installing?.phase === 'pulling')
+  return { cluster, first, member }
+}
+
+t.test('a member does not wait ten seconds for the snapshot of a leader that has been replaced', async t => {
+  const { cluster, first, member } = waitingForChunks()
   cluster.run(3_000)
   t.equal(timesSaid(member, 'Installing a snapshot'), 1, 'a slow leader is waited for')
   first.kill()
@@ -91,13 +97,7 @@ t.test('a member does not wait ten seconds for the snapshot of a leader that has
 })
 
 t.test('an install that ends before its first rows does not clear the store again', async t => {
-  const cluster = new MiniCluster({ limits: SHORT_LOG })
-  const first = leader(cluster)
-  const member = cluster.nodes.find(node => node !== first)!
-  leaveBehind(cluster, member, ['a'])
-  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
-  member.restart()
-  cluster.until(() => member.state.groups.get(FIRST)?.installing?.phase === 'pulling')
+  const { cluster, member } = waitingForChunks()
   // From here on any scan would take for ever.
   member.storeDelay = 1_000_000
   cluster.until(() => timesSaid(member, 'Installing a snapshot') === 2, 20_000)
