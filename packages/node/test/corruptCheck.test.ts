@@ -74,7 +74,16 @@ t.test('the verdict: voters that joined after the others were asked are unknown'
   const cluster = new MiniCluster()
   cluster.run(100)
   const { state } = cluster.nodes[0]!
-  const begunAlone = { own: hashed(7), failed: false, asked: [], answers: new Map(), patienceMs: 1, until: 1 }
+  const begunAlone = {
+    own: hashed(7),
+    failed: false,
+    asked: [],
+    answers: new Map(),
+    busy: new Set<NodeId>(),
+    foundBusy: false,
+    patienceMs: 1,
+    until: 1,
+  }
   t.strictSame(verdictOf({ state }, state.groups.get(groupId(1))!, begunAlone), {
     differing: [],
     confirmed: false,
@@ -214,6 +223,67 @@ t.test('a shard whose last write is older than the compaction is compared, too',
     Object.assign(second(node).checking, createChecking(node.state.options.maintenance))
   cluster.until(() => cluster.nodes.every(node => second(node).checking.trusted))
 })
+
+function withSpreadLeaders(
+  shards: number,
+  checks: Partial<MaintenanceOptions['corruptCheck']>,
+  nodes = 3,
+): MiniCluster {
+  const maintenance = { corruptCheck: { ...NO_MAINTENANCE.corruptCheck, ...checks } }
+  const ranges = rangesBetween(Array.from({ length: shards - 1 }, (_, i) => utf8(`k${100 + i}`)))
+  const cluster = new MiniCluster({ nodes, ranges, oracle: true, maintenance })
+  cluster.run(500)
+  for (let group = 1; group <= shards; group++) {
+    const to = cluster.nodes[group % nodes]!.id
+    reply(cluster.ask(cluster.leaderOf(0)!, { kind: 'moveLeader', group: groupId(group), to }))
+  }
+  return cluster
+}
+
+const incompleteChecks = ({ nodes }: MiniCluster): number =>
+  nodes.flatMap(({ notes }) => notes).filter(note => note.startsWith('Data check incomplete')).length
+
+t.test('many shards: each is compared with all members, also where they are too busy at first', async t => {
+  for (const nodes of [3, 7]) {
+    const cluster = withSpreadLeaders(16, { afterCompactionMs: 2_000 }, nodes)
+    const first = cluster.nodes[0]!
+    const written = cluster.ask(first, put('k', 'v'))
+    const revision = written.ok ? written.value.header.revision : 0
+    reply(cluster.ask(first, { kind: 'compact', revision, physical: true }))
+    for (const node of cluster.nodes) node.storeDelay = 300
+    const checkings = Array.from(
+      { length: 16 },
+      (_, i) => cluster.leaderOf(i + 1)!.state.groups.get(groupId(i + 1))!.checking,
+    )
+    cluster.until(() => checkings.every(({ comparedCompact }) => comparedCompact === revision), 15_000)
+    t.equal(incompleteChecks(cluster), 0, `${nodes} members`)
+  }
+})
+
+t.test('many shards: the last one gets its turn, however short the interval', async t => {
+  const cluster = withSpreadLeaders(16, { everyMs: 10 })
+  const odd = cluster.nodes[2]!
+  reply(cluster.ask(odd, put('z', 'value')))
+  change(cluster, odd, 'z')
+  cluster.until(() => alarmsOf(odd).length > 0, 10_000)
+  t.strictSame(alarmsOf(odd), [{ member: odd.id, alarm: 'corrupt' }])
+})
+
+t.test(
+  'many shards: a member that does not answer for one does not stop the checks of the others',
+  async t => {
+    const cluster = withSpreadLeaders(6, { everyMs: 2_000 })
+    const [first, odd] = cluster.nodes as [MiniNode, MiniNode]
+    reply(cluster.ask(odd, put('z', 'value')))
+    cluster.isLost = parcel => parcel.kind === 'request' && parcel.group === 3
+    const { checking } = first.state.groups.get(groupId(3))!
+    cluster.until(() => checking.comparison?.asked.length === 2)
+    change(cluster, odd, 'z')
+    cluster.until(() => alarmsOf(first).length > 0, 10_000)
+    t.strictSame(alarmsOf(first), [{ member: odd.id, alarm: 'corrupt' }])
+    t.equal(checking.comparison?.answers.size, 0, 'the other check is still waiting')
+  },
+)
 
 /** As after a start: nothing is known of how its data compares. */
 const forget = (node: MiniNode): void => {

@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 import { parseArgs } from 'node:util'
 import { runSeed, virtualHours, type SeedReport } from './runSeed.js'
-import { REGRESS_SEEDS } from './regressSeeds.js'
+import { GENERAL_SEEDS } from './regressSeeds/general.js'
+import { SHARD_SEEDS } from './regressSeeds/shards.js'
 import { replayFile, shrinkToFile, UsageError } from './scenarioCommands.js'
 import { Coverage } from './cluster/coverage.js'
 import { Trace } from './determinism/trace.js'
@@ -79,7 +80,7 @@ function main(): number {
     return totals.finish()
   }
   const runs: readonly Run[] = values.kept
-    ? REGRESS_SEEDS
+    ? [...GENERAL_SEEDS, ...SHARD_SEEDS]
     : Array.from({ length: seeds }, (_, i) => from + i).flatMap(seed =>
         profiles.map(profile => ({ seed, profile, draw })),
       )

@@ -70,6 +70,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     'operators',
     'shrink',
     'mutants',
+    'regressSeeds',
     TOP,
   ],
   node: [

@@ -82,7 +82,12 @@ export type Origin =
   /** A question of the node's own; whoever asked it hears of its end. */
   | { readonly kind: 'own'; readonly done: (turn: Turn, result: ClientResult) => void }
   /** The hash of another node's data, for a comparison of this node's; see comparison.ts. */
-  | { readonly kind: 'hash'; readonly node: NodeId; readonly answers: Map<NodeId, StoreHash | null> }
+  | {
+      readonly kind: 'hash'
+      readonly node: NodeId
+      readonly answers: Map<NodeId, StoreHash | null>
+      readonly busy: Set<NodeId>
+    }
 
 export interface Calls {
   readonly byRequest: IdMap<Call>
@@ -208,6 +213,7 @@ export function finishCall(turn: Turn, call: Call, last: ClientResult): void {
       return
     case 'hash':
       call.origin.answers.set(call.origin.node, hashIn(result))
+      if (!result.ok && result.error.code === 'tooManyRequests') call.origin.busy.add(call.origin.node)
       return
     case 'self':
       if (result.ok && call.request.kind === 'authFence') fenceApplied(turn.state.authFences, call.request)

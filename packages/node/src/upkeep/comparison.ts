@@ -18,6 +18,10 @@ export interface Comparison {
   asked: readonly NodeId[]
   /** Null: no hash came, and none will. */
   readonly answers: Map<NodeId, StoreHash | null>
+  /** Members that last refused because they were computing other hashes. Their answer is null until they are asked again. */
+  readonly busy: Set<NodeId>
+  /** Some member has been asked again for that reason. */
+  foundBusy: boolean
   /** How long each of them is waited for, and until when; 0: nobody was asked yet. */
   readonly patienceMs: Millis
   until: Millis
@@ -30,8 +34,16 @@ export function beginComparison(
   revision: Revision,
   patienceMs: Millis,
 ): Comparison | null {
-  const answers = new Map<NodeId, StoreHash | null>()
-  const comparison: Comparison = { own: null, failed: false, asked: [], answers, patienceMs, until: 0 }
+  const comparison: Comparison = {
+    own: null,
+    failed: false,
+    asked: [],
+    answers: new Map(),
+    busy: new Set(),
+    foundBusy: false,
+    patienceMs,
+    until: 0,
+  }
   const begun = hashShard(turn, group, revision, (later, result) => {
     if (result?.ok !== true) comparison.failed = true
     else askMembers(later, group, comparison, result.value)
@@ -46,16 +58,31 @@ function askMembers(turn: Turn, group: Group, comparison: Comparison, own: Store
   members.delete(state.options.self)
   comparison.asked = [...members]
   comparison.until = turn.now + comparison.patienceMs
+  for (const node of members) askMember(turn, group, comparison, node)
+}
+
+function askMember(turn: Turn, group: Group, comparison: Comparison, node: NodeId): void {
+  const { own, answers, busy, until } = comparison
+  const origin = { kind: 'hash', node, answers, busy } as const
+  const request = { kind: 'hashKv', revision: own!.revision } as const
+  const call = canForwardTo(turn.state, node) ? openCall(turn, origin, request, until) : null
+  if (call === null) {
+    answers.set(node, null)
+    return
+  }
+  call.group = group.id
+  forwardCall(turn, call, group.id, node)
+}
+
+/** Asks those again that were too busy, until the comparison's time is up. */
+export function askBusyMembers(turn: Turn, group: Group, comparison: Comparison): void {
+  if (turn.now >= comparison.until) return
+  const members = [...comparison.busy]
+  comparison.busy.clear()
   for (const node of members) {
-    const origin = { kind: 'hash', node, answers: comparison.answers } as const
-    const request = { kind: 'hashKv', revision: own.revision } as const
-    const call = canForwardTo(state, node) ? openCall(turn, origin, request, comparison.until) : null
-    if (call === null) {
-      comparison.answers.set(node, null)
-      continue
-    }
-    call.group = group.id
-    forwardCall(turn, call, group.id, node)
+    comparison.foundBusy = true
+    comparison.answers.delete(node)
+    askMember(turn, group, comparison, node)
   }
 }
 

@@ -1,20 +1,14 @@
-import { LIMITS, type Millis, type NodeId, type Revision } from '@kvorum/model'
+import { LIMITS, type Millis } from '@kvorum/model'
 import { leads } from '../state/membership.js'
 import { fatal, note, type Group, type Turn } from '../state/state.js'
-import { changeOwnAlarm } from './alarms.js'
 import { beginComparison, isAnswered, verdictOf } from './comparison.js'
 import type { HashVerdict } from './hashVerdict.js'
+import { driveLaterChecks } from './laterChecks.js'
 
 /** A check at the start that could not be decided is tried again after this long. */
 const START_AGAIN_MS = 1_000
 /** Checks at the start leave the other hashes for members that start at the same time, and ask this one. */
 const START_HASHES_MAX = LIMITS.hashesMax / 2
-/** A later check that left somebody out is repeated once after this long, for those who were a moment late. */
-const REPEAT_MS = 5_000
-/** So often members that differ are compared again, while those who could tell which one is right give no hash. */
-const TIES_MAX = 3
-/** A check that found the member busy with those of other shards is tried again after this long. */
-const BUSY_MS = 500
 /** Another member that a leader has not heard for this long will not be compared with it: starting takes less. */
 const SILENT_MS = 10_000
 
@@ -24,7 +18,7 @@ const SILENT_MS = 10_000
  *     at the start        before a client gets anything from this member: it waits until most members have what it
  *                         has, and ends when its data differs
  *     from time to time,  by the shard's leader: who differs gets the alarm CORRUPT, and then the whole cluster
- *     after a compaction  answers nothing, as in etcd
+ *     after a compaction  answers nothing, as in etcd (laterChecks.ts)
  *
  * A member that gives no hash passes no check and gets no alarm.
  */
@@ -33,14 +27,16 @@ export function driveChecks(turn: Turn): void {
   const checksLater = everyMs > 0 || afterCompactionMs > 0
   if (!atStart && !checksLater) return
   const due: Group[] = []
+  const trusted: Group[] = []
   for (const group of turn.state.groups.values()) {
     if (group.range === null || group.quarantined !== null) continue
     const { checking } = group
     if (!checking.trusted) checkAtStart(turn, group)
-    else if (checksLater || checking.comparison !== null) checkLater(turn, group)
+    else if (checksLater || checking.comparison !== null) trusted.push(group)
     if (!checking.trusted && checking.comparison === null && turn.now >= checking.startAt) due.push(group)
   }
   beginStartChecks(turn, due)
+  driveLaterChecks(turn, trusted)
 }
 
 /** The shard that has waited longest goes first, so that checks which cannot be decided do not keep the others waiting. */
@@ -158,101 +154,4 @@ function trust(turn: Turn, group: Group): void {
   group.checking.leadsSince = 0
   // Leases may have run out meanwhile.
   turn.touched.add(group)
-}
-
-function checkLater(turn: Turn, group: Group): void {
-  const { checking } = group
-  planChecks(turn, group)
-  const { comparison } = checking
-  if (comparison === null) return
-  if (comparison.failed) {
-    checking.comparison = null
-    note(turn, 'warn', 'Data check skipped: this member could not hash its own data', { group: group.id })
-    return
-  }
-  const verdict = verdictOf(turn, group, comparison)
-  if (verdict === null || !isAnswered(comparison)) return
-  checking.comparison = null
-  const isTied = isTie(turn, verdict)
-  checking.ties = isTied ? checking.ties + 1 : 0
-  if (isTied) tellOfTie(turn, group, verdict)
-  if (isTied && checking.ties <= TIES_MAX) {
-    if (checking.comparing === 0) checking.everyAt = Math.min(checking.everyAt, turn.now + REPEAT_MS)
-    else checking.compactedAt = Math.min(checking.compactedAt, turn.now + REPEAT_MS)
-    return
-  }
-  for (const member of verdict.differing) raiseAlarm(turn, group, member, comparison.own!.revision)
-  leftOut(turn, group, verdict)
-}
-
-/** This member may be the damaged one. An operator who replaced the other would copy the damage. */
-const isTie = ({ state }: Turn, { differing, confirmed, unknown }: HashVerdict): boolean =>
-  differing.length > 0 && unknown.length > 0 && !confirmed && !differing.includes(state.options.self)
-
-function tellOfTie(turn: Turn, group: Group, { differing, unknown }: HashVerdict): void {
-  note(
-    turn,
-    'error',
-    'Data check: members have different data, and too few answered to tell which is right',
-    {
-      group: group.id,
-      members: [turn.state.options.self, ...differing].map(node => node.toString(16)).join(' '),
-      silent: unknown.map(node => node.toString(16)).join(' '),
-    },
-  )
-}
-
-function raiseAlarm(turn: Turn, group: Group, member: NodeId, revision: Revision): void {
-  note(turn, 'error', 'Data check failed: a member has different data from the others', {
-    group: group.id,
-    member: member.toString(16),
-    revision,
-  })
-  changeOwnAlarm(turn, 'raise', { member, alarm: 'corrupt' })
-}
-
-function planChecks(turn: Turn, group: Group): void {
-  const { checking, machine } = group
-  const { everyMs, afterCompactionMs } = turn.state.options.maintenance.corruptCheck
-  const { now } = turn
-  if (everyMs > 0 && now >= checking.everyAt) {
-    const isDue = checking.everyAt > 0
-    checking.everyAt = now + everyMs
-    if (isDue && !begin(turn, group, 0)) checking.everyAt = now + BUSY_MS
-  }
-  if (afterCompactionMs > 0 && now >= checking.compactedAt) {
-    const isDue = checking.compactedAt > 0
-    checking.compactedAt = now + afterCompactionMs
-    const compacted = machine.shard?.compactRevision ?? 0
-    if (isDue && compacted > checking.comparedCompact && !begin(turn, group, compacted))
-      checking.compactedAt = now + BUSY_MS
-  }
-}
-
-/** False: this member makes as many hashes as it may. */
-function begin(turn: Turn, group: Group, revision: Revision): boolean {
-  const { checking } = group
-  if (!leads(group) || checking.comparison !== null) return true
-  checking.comparison = beginComparison(turn, group, revision, LIMITS.hashMsMax)
-  checking.comparing = revision
-  return checking.comparison !== null
-}
-
-function leftOut(turn: Turn, group: Group, { unknown }: HashVerdict): void {
-  const { checking } = group
-  if (unknown.length === 0) {
-    checking.repeated = 0
-    checking.comparedCompact = Math.max(checking.comparedCompact, checking.comparing)
-    return
-  }
-  if (checking.repeated === 0 && checking.comparing === 0 && checking.everyAt > turn.now + REPEAT_MS) {
-    checking.repeated = 1
-    checking.everyAt = turn.now + REPEAT_MS
-    return
-  }
-  checking.repeated = 0
-  note(turn, 'warn', 'Data check incomplete: some members could not be compared', {
-    group: group.id,
-    members: unknown.map(node => node.toString(16)).join(' '),
-  })
 }

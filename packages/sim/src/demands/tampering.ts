@@ -51,7 +51,9 @@ export function tamper(cluster: Cluster, nodes: readonly SimNode[], demand: Dema
     return
   }
   // Its own check at the start, when it is not through yet, may come first.
-  const isStarting = victim.state?.groups.get(cluster.dataGroups[0]!)?.checking.trusted === false
+  const isStarting = [...(victim.state?.groups.values() ?? [])].some(
+    ({ range, checking }) => range !== null && !checking.trusted,
+  )
   const patience = 60 * SECOND + 20 * upkeep.checkEveryMs * MILLISECOND
   demand(
     cluster,
@@ -75,7 +77,8 @@ export function tamper(cluster: Cluster, nodes: readonly SimNode[], demand: Dema
 const VERSIONS = Buffer.from('C')
 
 function someRow(cluster: Cluster, { engine }: SimNode): StoreRow | null {
-  const keys = prefixRange(Buffer.concat([VERSIONS, utf8(keyPrefix(cluster.dataGroups[0]!))]))
+  const area = cluster.random.stream('tamperedArea').pick(cluster.dataGroups)
+  const keys = prefixRange(Buffer.concat([VERSIONS, utf8(keyPrefix(area))]))
   const scan = { gte: keys.start, lt: keys.end!, reverse: false, values: true, rowsMax: 1, bytesMax: 1 }
   return engine.fetchSync({ gets: [], scans: [scan] }).pages[0]!.rows[0] ?? null
 }

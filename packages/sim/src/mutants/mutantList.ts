@@ -263,7 +263,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: 'M52',
     title: 'what a check for corruption finds is not told',
-    file: 'node/dist/upkeep/corruptChecks.js',
+    file: 'node/dist/upkeep/laterChecks.js',
     text: 'for (const member of verdict.differing)',
     replacement: 'for (const member of [])',
     profile: 'upkeep',

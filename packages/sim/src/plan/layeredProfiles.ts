@@ -3,6 +3,7 @@ import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
 import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
+import { withManyChecks } from './manyChecks.js'
 import {
   withDetours,
   withHalfJoined,
@@ -136,6 +137,7 @@ export const LAYERED_PROFILES = {
       'lines',
     ],
   },
+  manyChecks: { add: withManyChecks, bases: ['beats'] },
   quickMerges: { add: withQuickMerges, bases: ['resends'] },
   fences: { add: withFences, bases: ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'] },
   sharedStreams: {

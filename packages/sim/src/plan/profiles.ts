@@ -456,4 +456,5 @@ export const PROFILES = [
   'quickMerges',
   'lags',
   'filling',
+  'manyChecks',
 ] as const
