@@ -192,6 +192,22 @@ t.test('a removed member that has left the first shard can finish a merge of two
   t.equal(cluster.leaderOf(2), leaving)
 })
 
+t.test('a removed member that has restarted can still ask the other members', async t => {
+  const cluster = new MiniCluster({ nodes: 2 })
+  cluster.nodesMayEnd = true
+  const [first, leaving] = cluster.nodes as [MiniNode, MiniNode]
+  reply(cluster.ask(first, put('k', 'v')))
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === 1 && parcel.message.kind === 'append'
+  order(first, { kind: 'removeMember', node: leaving.id, strict: false })
+  leaving.kill()
+  leaving.restart()
+  first.put({ kind: 'peerUp', node: leaving.id })
+  leaving.put({ kind: 'peerUp', node: first.id })
+  cluster.run(50)
+  order(leaving, { kind: 'updateMember', node: first.id, peerUrls: ['http://elsewhere'] })
+  t.strictSame(metaOf(first)!.nodes[0]!.peerUrls, ['http://elsewhere'])
+})
+
 t.test('a removed member stays while another has yet to apply a split that counts on its vote', async t => {
   const cluster = new MiniCluster({ oracle: true })
   cluster.nodesMayEnd = true

@@ -6,10 +6,13 @@ import { awaitLeader } from './stages.js'
 /**
  * Whether a question sent there now is heard, and its answer here. What is sent to a member before it has written
  * down this start is thrown away, and nobody is told: the call would wait until its deadline.
+ *
+ * A removed member takes that risk. Nobody welcomes it after a restart, and it may have a merge to finish.
  */
-export function canForwardTo({ peers }: NodeState, node: NodeId): boolean {
+export function canForwardTo({ peers, roster, options }: NodeState, node: NodeId): boolean {
   const peer = peers.get(node)
-  return peer !== undefined && peer.connected && peer.listens && peer.trusted
+  if (peer === undefined || !peer.connected || !peer.trusted) return false
+  return peer.listens || roster.removed.includes(options.self)
 }
 
 /** Sends a call on to another node; its answer comes back under the id that travels with it. */
