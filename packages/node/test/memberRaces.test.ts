@@ -1,7 +1,13 @@
 import t from 'tap'
-import { groupId, LEVEL, nodeId } from '@kvorum/model'
+import { groupId, LEVEL, nodeId, utf8 } from '@kvorum/model'
 import { joinAnswer } from '@kvorum/node'
-import { decodeMetaCommand, encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
+import {
+  decodeMetaCommand,
+  encodeMetaCommand,
+  NO_INCARNATION,
+  rangesBetween,
+  type MetaCommand,
+} from '@kvorum/placement'
 import { entriesTo, holdBack } from './heldBack.js'
 import { reshape, split } from './merges.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
@@ -122,4 +128,38 @@ void t.test('a member that rebuilds its store does not lead by the voters of an 
   for (const { id } of cluster.nodes.slice(1)) founder.put({ kind: 'peerUp', node: id })
   cluster.run(3_000)
   t.match(pairs(cluster.ask(founder, get(ALL))), ['x=v'])
+})
+
+void t.test('the meta group keeps a removed member while its leader lacks a shard', async t => {
+  const limits = { snapshotEntries: 5, catchUpEntries: 5 }
+  const cluster = new MiniCluster({ nodes: 4, ranges: rangesBetween([utf8('z')]), oracle: true, limits })
+  cluster.nodesMayEnd = true
+  const [behind, second, removed] = cluster.nodes as Three
+  const right = 3
+  const counts = ({ state }: MiniNode, group: number): boolean =>
+    state.groups.get(groupId(group))!.raft!.config.replicas.some(({ node }) => node === removed.id)
+  const lost = { toBehind: true, ofRight: false }
+  cluster.run(500)
+  leadWith(behind, 0)
+  leadWith(second, 1)
+  cluster.isLost = (parcel, to) =>
+    parcel.kind === 'raft' &&
+    ((lost.toBehind && to === behind.id && parcel.group === FIRST) ||
+      (lost.ofRight && parcel.group === right && parcel.message.kind === 'append'))
+  reply(cluster.ask(second, split('m')))
+  cluster.run(500)
+  lost.ofRight = true
+  order(behind, { kind: 'removeMember', node: removed.id, strict: false })
+  cluster.until(() => !counts(second, 1) && !counts(behind, 2))
+  for (let count = 0; count < 50; count++) reply(cluster.ask(second, put('a', 'v')))
+  cluster.run(1_000)
+  // The snapshot is from after the split, so it does not bring the right half.
+  lost.toBehind = false
+  cluster.until(() => behind.state.groups.has(groupId(right)))
+  cluster.run(500)
+  t.ok(counts(second, right), 'the right half still counts the member')
+  t.ok(counts(behind, 0), 'so does the meta group')
+  lost.ofRight = false
+  cluster.until(() => removed.fatal !== null && !counts(behind, 0), 30_000)
+  t.match(cluster.ask(behind, put('x', 'v')), { ok: true })
 })

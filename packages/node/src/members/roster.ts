@@ -1,4 +1,4 @@
-import { META_GROUP, type Millis, type NodeId, type Roster } from '@kvorum/model'
+import { META_GROUP, type GroupId, type Millis, type NodeId, type Roster } from '@kvorum/model'
 import { mayCountFormer, type MetaState } from '@kvorum/placement'
 import { configAt } from '@kvorum/raft'
 import { forwardsLost } from '../requests/dispatch.js'
@@ -10,7 +10,7 @@ import { rosterOf, sameRoster, tellRoster } from './rosterView.js'
 
 /**
  * Who is a peer. What the meta group's state machine has applied here says so, or what a peer has applied that is
- * further: a node that was away while everybody else was replaced could learn it from nobody otherwise.
+ * further: a node that was away while members came and went may know nobody who leads a group.
  *
  *     members of the newest roster, and whoever a group here still counts --> peers --> transport
  *
@@ -164,7 +164,20 @@ const isCounted = (state: NodeState, node: NodeId): boolean =>
 
 /** The same of the groups of other nodes too, as far as it is known here that they do not. */
 const mayBeCounted = (state: NodeState, node: NodeId): boolean =>
-  isCounted(state, node) || mayBeCountedUnseen(state, node)
+  isCounted(state, node) || mayBeCountedUnseen(state, node) || lacksShard(state)
+
+/**
+ * Whether a shard that belongs on every member has no replica here yet. A snapshot from after a split leaves the right half
+ * out, and that half may count members that the left has let go.
+ */
+function lacksShard(state: NodeState): boolean {
+  const meta = metaOf(state)
+  if (meta === null || meta.placement.shards.length > 0) return false
+  const lacks = (group: GroupId): boolean => !state.groups.has(group)
+  return (
+    meta.shards.shards.some(({ group }) => lacks(group)) || meta.operations.some(({ right }) => lacks(right))
+  )
+}
 
 /** This node does not see the shards that are placed elsewhere. Once it is removed itself, it may not see any: they go on without it. */
 function mayBeCountedUnseen(state: NodeState, node: NodeId): boolean {
@@ -178,7 +191,7 @@ function mayBeCountedUnseen(state: NodeState, node: NodeId): boolean {
  */
 export function isNeededElsewhere(state: NodeState, node: NodeId): boolean {
   const isThere = state.peers.get(node)?.connected === true
-  if (isThere && mayBeCountedUnseen(state, node)) return true
+  if ((isThere && mayBeCountedUnseen(state, node)) || lacksShard(state)) return true
   return [...state.groups.values()].some(group => group.id !== META_GROUP && countsIn(group, node))
 }
 
