@@ -61,6 +61,8 @@ export interface Found {
   readonly admitted: boolean
   /** The simulator damaged this node's disks while it was down. */
   readonly damaged: boolean
+  /** Among those disks was the state store. */
+  readonly rotten: boolean
   readonly groups: ReadonlyMap<GroupId, FoundGroup>
 }
 
@@ -108,6 +110,8 @@ export class Observer {
   readonly #backpressure = new Backpressure()
   readonly #now: () => Micros
   readonly #founded: ReadonlySet<GroupId>
+  /** For each node whose rows were damaged, the replicas it has started since. A split may bring one back only in a later life. */
+  readonly #startedSinceRot = new Map<Station, Set<GroupId>>()
   readonly #marks = new WeakMap<Entry, EntryMark>()
 
   constructor(options: {
@@ -132,6 +136,7 @@ export class Observer {
 
   /** A node's disks were read and it is about to run. */
   begin(found: Found, state: NodeState): NodeView {
+    if (found.rotten) this.#startedSinceRot.set(found.station, new Set())
     const view: NodeView = {
       found,
       admitted: found.admitted,
@@ -262,6 +267,9 @@ export class Observer {
     const applied = within ? stored.applied : base.index
     const newest = entries.at(-1)?.term ?? base.term
     const term = Math.max(own?.term ?? 0, newest)
+    const startedSinceRot = this.#startedSinceRot.get(found.station)
+    const mayHaveRotted = startedSinceRot?.has(group.id) === false
+    startedSinceRot?.add(group.id)
     replica.started = true
     replica.applied = within ? stored.applied : isHalf && !group.machine.installing ? base.index : 0
     // A snapshot was installed and the log has not heard of it: the node tells it now.
@@ -275,7 +283,7 @@ export class Observer {
       at: replica.at,
       incarnation: found.identity.incarnation,
       mayVote: admitted,
-      damaged: found.damaged || stored.installing,
+      damaged: found.damaged || mayHaveRotted || stored.installing,
       positions: {
         term,
         vote: (newest > (own?.term ?? 0) ? 0 : (own?.vote ?? 0)) as At['replica'],

@@ -29,7 +29,7 @@ export const hasWipedMember = ({ nodes, observer }: Cluster): boolean =>
 
 /**
  * Whoever could tell it has stopped for good or moved away from where it would look, and nobody looks for who was removed. Others that were
- * removed know no better.
+ * removed or wiped know no better.
  */
 export const isLost = ({ world: { addresses }, observer, nodes }: Cluster, { state }: SimNode): boolean =>
   state !== null &&
@@ -37,6 +37,7 @@ export const isLost = ({ world: { addresses }, observer, nodes }: Cluster, { sta
     ({ node, urls, said }) =>
       observer.members.latest.removed.includes(node) ||
       nodes[stationOf(node)]?.status === 'failed' ||
+      nodes[stationOf(node)]?.wiped === true ||
       [...urls, ...said].every(url => addresses.at(url) !== stationOf(node)),
   )
 

@@ -32,7 +32,7 @@ export function foundOn(
     found.set(group, { group, ...hardState, base, entries: marks, stored: disks.stored.get(group)! })
   }
   const { station, life, damaged, rotten } = disks
-  return { station, life, identity, admitted, damaged: damaged || rotten, groups: found }
+  return { station, life, identity, admitted, damaged: damaged || rotten, rotten, groups: found }
 }
 
 function wholeLog(

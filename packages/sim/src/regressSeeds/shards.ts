@@ -377,4 +377,28 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     found: 'a removed member whose vote was still needed was turned away by one that had never seen it',
   },
   { seed: 3, profile: 'manyChecks', draw: 14, found: 'the periodic data check never reached some shards' },
+  {
+    seed: 10037,
+    profile: 'halfJoined',
+    draw: 14,
+    found: 'a removed member with the only copy of a merged shard could not finish the merge after a restart',
+  },
+  {
+    seed: 10113,
+    profile: 'lastCopies',
+    draw: 14,
+    found: 'the meta group let the only voter of a shard go, while its leader had no replica of that shard',
+  },
+  {
+    seed: 10042,
+    profile: 'halfJoined',
+    draw: 14,
+    found: 'two wiped founders were expected to tell each other of a removal',
+  },
+  {
+    seed: 62,
+    profile: 'shardDisks',
+    draw: 14,
+    found: 'a store that was emptied was expected to have a right half, after a second restart',
+  },
 ]
