@@ -241,7 +241,8 @@ const WAY_BACK =
 export const REFUSAL_SENTENCES: Readonly<Record<PeerRefusal, string>> = {
   otherCluster:
     'A member refused this node because it belongs to another cluster. Check that every member was first started with the same --initial-cluster, --initial-cluster-token, --initial-split-keys, --replicas and, if their releases differ, --level.',
-  unknownMember: 'A member refused this node as an unknown member. Check --initial-cluster on both.',
+  unknownMember:
+    'A member refused this node as an unknown member. If this continues, check --initial-cluster on both. If that member was down while all the others were replaced, replace it too.',
   otherDirectory: `The cluster knows this member with another data directory. This one was emptied or swapped, and may be missing votes and acknowledged writes. ${WAY_BACK}`,
   olderDirectory: `The cluster has seen a later state of this data directory. This one was rolled back, and may be missing votes and acknowledged writes. ${WAY_BACK}`,
   removedMember:

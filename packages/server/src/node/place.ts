@@ -134,10 +134,13 @@ function hereBefore(meta: MetaRow, directory: DirectoryIdentity): Place {
   }
 }
 
+const NOT_LISTED =
+  'The member list in this data directory does not include this member. Replace it: `kvorum member replace`.'
+
 /** One who was removed starts all the same: the groups may need it to let it go, and the others tell it when not. */
 function formerSeat(meta: MetaRow, self: NodeId): { replica: ReplicaId; founder: boolean } {
   const former = formerMember(meta, self)
-  if (former === undefined) throw new StartError(REFUSAL_SENTENCES.unknownMember)
+  if (former === undefined) throw new StartError(NOT_LISTED)
   if (former.replica === 0) throw new StartError(REFUSAL_SENTENCES.removedMember)
   return { replica: former.replica, founder: false }
 }
