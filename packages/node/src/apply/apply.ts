@@ -374,7 +374,7 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
   }
   if (meta.level !== level)
     note(turn, 'info', 'All members support a later level: the cluster may use it from now on', {
-      level: meta.level,
+      clusterLevel: meta.level,
     })
   const result = outcome.ok ? ok(encodeReply(outcome.value)) : outcome
   return { result, revision: 0, changed: false, events: null }

@@ -171,7 +171,7 @@ function noteWhoHolds(turn: Turn): void {
   if (turn.now < levels.heldNoteAt) return
   levels.heldNoteAt = turn.now + HELD_NOTE_EVERY_MS
   note(turn, 'info', 'New features stay off until these members are running the new release', {
-    level: wanted,
+    wantedLevel: wanted,
     members: holding.map(node => node.toString(16)).join(),
   })
 }

@@ -169,11 +169,14 @@ export interface PlacedPart {
   readonly here: boolean
 }
 
+/** Every log line has these fields. A fact of the same name would replace them for a JSON parser. */
+type NoLogFields = { readonly [name in 'level' | 'time' | 'msg']?: never }
+
 /** Something an operator should know; the driver logs it. Never keys, values or secrets. */
 export interface Note {
   readonly level: 'info' | 'warn' | 'error'
   readonly text: string
-  readonly facts: Readonly<Record<string, string | number | boolean>>
+  readonly facts: Readonly<Record<string, string | number | boolean>> & NoLogFields
 }
 
 /** What another member's directory looked like when it was last welcomed. */
