@@ -86,8 +86,8 @@ t.test(
       MiniNode,
     ]
     const unseen = nodeId(9n)
-    for (const { state } of [removed, stays])
-      state.roster = { ...state.roster, index: 1_000, removed: [removed.id, unseen] }
+    removed.state.roster = { ...removed.state.roster, index: 1_000, removed: [removed.id, unseen] }
+    stays.state.roster = { ...stays.state.roster, index: 1_000, removed: [unseen] }
     cluster.run(500)
     t.strictSame(stays.state.rosterDuty.turnedAway, [unseen])
     t.strictSame(removed.state.rosterDuty.turnedAway, [])

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { groupId, LEVEL, nodeId, utf8 } from '@kvorum/model'
-import { joinAnswer } from '@kvorum/node'
+import { groupId, LEVEL, nodeId, utf8, type NodeId } from '@kvorum/model'
+import { joinAnswer, type Parcel } from '@kvorum/node'
 import {
   decodeMetaCommand,
   encodeMetaCommand,
@@ -163,3 +163,39 @@ void t.test('the meta group keeps a removed member while its leader lacks a shar
   cluster.until(() => removed.fatal !== null && !counts(behind, 0), 30_000)
   t.match(cluster.ask(behind, put('x', 'v')), { ok: true })
 })
+
+function addTo(cluster: MiniCluster, id: bigint, learner: boolean): MiniNode {
+  const founder = cluster.nodes[0]!
+  const peerUrls = [`http://n${id}`]
+  order(founder, { kind: 'addMember', node: nodeId(id), peerUrls, learner, strict: false })
+  const added = cluster.join(
+    joinAnswer(founder.state, { peerUrls, incarnation: NO_INCARNATION, level: LEVEL }),
+  )
+  cluster.run(1_000)
+  return added
+}
+
+for (const isPromoted of [false, true]) {
+  const who = isPromoted ? 'a new leader of the meta group' : 'a learner'
+  void t.test(`${who} does not send away a removed member that its replica has never heard of`, async t => {
+    const cluster = new MiniCluster({ nodes: 1, ranges: rangesBetween([utf8('m')]), oracle: true })
+    cluster.nodesMayEnd = true
+    const founder = cluster.nodes[0]!
+    const behind = addTo(cluster, 2n, true)
+    const missesNews = (parcel: Parcel, to: NodeId): boolean =>
+      parcel.kind === 'raft' && to === behind.id && (parcel.group > 0 || !isPromoted)
+    cluster.isLost = missesNews
+    if (isPromoted) order(founder, { kind: 'promoteMember', node: behind.id, strict: false })
+    const removed = addTo(cluster, 3n, false)
+    if (isPromoted) leadWith(behind, 0)
+    // The shards need its vote to let it go.
+    cluster.isLost = (parcel, to) => missesNews(parcel, to) || entriesTo(removed.id, 1)(parcel, to)
+    order(founder, { kind: 'removeMember', node: removed.id, strict: false })
+    cluster.run(2_000)
+    t.strictSame(behind.state.rosterDuty.turnedAway, [])
+    t.equal(removed.fatal, null)
+    cluster.isLost = () => false
+    cluster.until(() => removed.fatal !== null, 30_000)
+    t.match(cluster.ask(founder, put('a', 'v')), { ok: true })
+  })
+}

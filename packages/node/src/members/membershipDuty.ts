@@ -17,8 +17,8 @@ import { routeCall } from '../requests/dispatch.js'
 import { isMissingForGood } from '../shards/balanceView.js'
 import { inOracleMode, leads, levelInUse, metaOf, nodeOfReplica } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
+import { isNeededElsewhere } from './counted.js'
 import { isAsWanted, nextChange } from './membershipPlan.js'
-import { isNeededElsewhere } from './roster.js'
 
 /**
  * Each group's leader brings its group to what the meta group's state wants, step by step, as a duty: whoever

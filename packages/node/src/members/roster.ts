@@ -1,10 +1,10 @@
-import { META_GROUP, type GroupId, type Millis, type NodeId, type Roster } from '@kvorum/model'
-import { mayCountFormer, type MetaState } from '@kvorum/placement'
-import { configAt } from '@kvorum/raft'
+import type { Millis, NodeId, Roster } from '@kvorum/model'
+import type { MetaState } from '@kvorum/placement'
 import { forwardsLost } from '../requests/dispatch.js'
-import { metaOf } from '../state/membership.js'
+import { isLearnerMember, metaOf } from '../state/membership.js'
 import { fatal, note, sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { PeerPlace } from '../state/types.js'
+import { isCounted, isNamed, isRemoved, mayBeCounted } from './counted.js'
 import { createPeer, REFUSAL_SENTENCES, welcomeTrusted, type Peer } from './identity.js'
 import { rosterOf, sameRoster, tellRoster } from './rosterView.js'
 
@@ -79,9 +79,14 @@ function tellTransport(turn: Turn): void {
   turn.out.peers = { peers: [...state.peers.values()].map(placeOf), removed: state.rosterDuty.turnedAway }
 }
 
-/** Who is told that it was removed ends for good: of one that a group may still count, nobody must say so. */
+/**
+ * Who is told that it was removed ends for good: of one that a group may still count, nobody must say so. A learner never does,
+ * because groups change their members without it.
+ */
 const toTurnAway = (state: NodeState): NodeId[] =>
-  state.roster.removed.filter(node => !state.peers.has(node) && !mayBeCounted(state, node))
+  isLearnerMember(state)
+    ? []
+    : state.roster.removed.filter(node => !state.peers.has(node) && !mayBeCounted(state, node))
 
 const placeOf = ({ node, urls, said }: Peer): PeerPlace => ({
   node,
@@ -150,63 +155,10 @@ function tellUnheard(turn: Turn): void {
   }
 }
 
-export const isRemoved = ({ roster, options }: NodeState): boolean => roster.removed.includes(options.self)
-
 /** Nobody may be left who could tell it; once its own groups count without it, its own state is enough. */
 function leaveIfRemoved(turn: Turn): void {
   const { state } = turn
   if (isRemoved(state) && !isCounted(state, state.options.self)) fatal(turn, REFUSAL_SENTENCES.removedMember)
-}
-
-/** Whether a group of this node still names it, in what is in force, committed or applied. */
-const isCounted = (state: NodeState, node: NodeId): boolean =>
-  [...state.groups.values()].some(group => countsIn(group, node))
-
-/** The same of the groups of other nodes too, as far as it is known here that they do not. */
-const mayBeCounted = (state: NodeState, node: NodeId): boolean =>
-  isCounted(state, node) || mayBeCountedUnseen(state, node) || lacksShard(state)
-
-/**
- * Whether a shard that belongs on every member has no replica here yet. A snapshot from after a split leaves the right half
- * out, and that half may count members that the left has let go.
- */
-function lacksShard(state: NodeState): boolean {
-  const meta = metaOf(state)
-  if (meta === null || meta.placement.shards.length > 0) return false
-  const lacks = (group: GroupId): boolean => !state.groups.has(group)
-  return (
-    meta.shards.shards.some(({ group }) => lacks(group)) || meta.operations.some(({ right }) => lacks(right))
-  )
-}
-
-/** This node does not see the shards that are placed elsewhere. Once it is removed itself, it may not see any: they go on without it. */
-function mayBeCountedUnseen(state: NodeState, node: NodeId): boolean {
-  const meta = metaOf(state)
-  return isRemoved(state) || (meta !== null && mayCountFormer(meta, node))
-}
-
-/**
- * Whether a group but that of the members may need it. One that is not there helps nobody: it is not kept among those
- * who decide about members.
- */
-export function isNeededElsewhere(state: NodeState, node: NodeId): boolean {
-  const isThere = state.peers.get(node)?.connected === true
-  if ((isThere && mayBeCountedUnseen(state, node)) || lacksShard(state)) return true
-  return [...state.groups.values()].some(group => group.id !== META_GROUP && countsIn(group, node))
-}
-
-const isNamed = (groups: Iterable<Group>, node: NodeId): boolean =>
-  [...groups].some(group => group.raft !== null && !group.raft.lost && countsIn(group, node))
-
-function countsIn({ raft, machine, quarantined }: Group, node: NodeId): boolean {
-  if (raft === null) return quarantined === null
-  // Without state, what the group has decided since is not known here.
-  if (raft.lost) return true
-  const names = (replicas: readonly { readonly node: NodeId }[]): boolean =>
-    replicas.some(replica => replica.node === node)
-  // A split that is still to be applied gives the new shard the members of its time.
-  if (machine.kind === 'shard' && names(machine.config?.value.replicas ?? [])) return true
-  return names(raft.config.replicas) || names(configAt(raft, raft.commit).replicas)
 }
 
 function letGo(turn: Turn, node: NodeId): void {
@@ -214,7 +166,7 @@ function letGo(turn: Turn, node: NodeId): void {
   const peer = state.peers.get(node)
   if (peer === undefined) return
   note(turn, 'info', 'A removed member has left all groups on this node', { member: node.toString(16) })
-  if (peer.record !== null) {
+  if (peer.record !== null && !isLearnerMember(state)) {
     const { incarnation, boot, nonce } = peer.record
     const identity = { incarnation, boot, nonce }
     sendTo(turn, node, { kind: 'refused', reason: 'removedMember', identity })

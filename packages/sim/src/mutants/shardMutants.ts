@@ -402,7 +402,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     id: 'M90',
     title: 'a removed member is told to stop before a split that counts on its vote is replayed',
-    file: 'node/dist/members/roster.js',
+    file: 'node/dist/members/counted.js',
     text: "machine.kind === 'shard' && names(",
     replacement: 'false && names(',
     profile: 'stalledStores',

@@ -401,4 +401,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'a store that was emptied was expected to have a right half, after a second restart',
   },
+  {
+    seed: 12018,
+    profile: 'lastCopies',
+    draw: 14,
+    found: 'the only voter of a shard was told to stop by a replica from before it had joined',
+  },
 ]
