@@ -21,7 +21,7 @@ import { DEFAULT_BALANCE } from '@kvorum/node'
 import { merge, metaOf, reshape, split, startsAt, untilShards, valuesAt } from './merges.js'
 import type { MiniCluster, MiniNode, MiniOptions } from './miniCluster.js'
 import { ALL, get, pairs, put, reply } from './requests.js'
-import { heldLocks, revisionOf, threeShards, write as writeOf } from './threeShards.js'
+import { heldLocks, leadWith, revisionOf, threeShards, write as writeOf } from './threeShards.js'
 
 const LEASE = leaseId(7n)
 const BALANCE = {
@@ -89,6 +89,29 @@ t.test('A member that missed merges and a split at the same key catches up', asy
   t.equal(valuesAt(away), 'a=1 k=1 x=2 y=3')
   t.strictSame(groupsInStore(away), [1, 4])
 })
+
+t.test(
+  'A new leader finishes a merge, although its majority first needs a snapshot of the merged shard',
+  async t => {
+    const { cluster } = started({ limits: { snapshotEntries: 5, catchUpEntries: 5 } })
+    const [next, leader, behind] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+    for (const group of [0, 1]) leadWith(next, group)
+    for (const group of [2, 3]) leadWith(leader, group)
+    cluster.isLost = (parcel, to, from) =>
+      (parcel.kind === 'raft' && parcel.group === 2 && to === behind.id) ||
+      (parcel.kind === 'request' && parcel.request.kind === 'meta' && from === leader.id)
+    for (let count = 0; count < 50; count++) reply(cluster.ask(leader, put('k', '2')))
+    reply(cluster.ask(next, merge(2, 3)))
+    cluster.until(() => !next.state.groups.has(groupId(3)))
+    cluster.run(1_000)
+    t.equal(startsAt(next).length, 3, 'the map still has both shards')
+    leader.kill()
+    cluster.isLost = () => false
+    untilShards(cluster, 2)
+    reply(cluster.ask(behind, put('x', '2')))
+    t.equal(valuesAt(behind), 'a=1 k=2 x=2')
+  },
+)
 
 function openSession(node: MiniNode): SessionId {
   reply(node.cluster.ask(node, { kind: 'leaseGrant', id: LEASE, ttl: 600 }))

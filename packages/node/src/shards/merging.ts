@@ -45,13 +45,7 @@ export function driveMerge(turn: Turn): void {
   const { state, now } = turn
   const merge = metaOf(state)?.merge ?? null
   const left = merge === null ? undefined : state.groups.get(merge.left)
-  if (
-    merge === null ||
-    left === undefined ||
-    !leads(left) ||
-    !hasState(left) ||
-    left.revisions?.open !== true
-  ) {
+  if (merge === null || left === undefined || !leads(left) || !hasState(left)) {
     state.merging = null
     return
   }
@@ -67,8 +61,9 @@ export function driveMerge(turn: Turn): void {
     }
   if (state.merging.call?.done === false) return
   const shard = left.machine.shard!
+  // Finishing must not wait for this term's first commit: that may need a member which takes no snapshot until the map has changed.
   if (shard.epoch >= merge.epoch) finish(turn, state.merging, shard)
-  else freezeOrAbsorb(turn, state.merging, merge, left)
+  else if (left.revisions?.open === true) freezeOrAbsorb(turn, state.merging, merge, left)
 }
 
 function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Group): void {

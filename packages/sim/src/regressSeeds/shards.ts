@@ -407,4 +407,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'the only voter of a shard was told to stop by a replica from before it had joined',
   },
+  {
+    seed: 14014,
+    profile: 'filling',
+    draw: 14,
+    found: 'a merge waited for a commit, and the commit for a snapshot that only fitted after the merge',
+  },
 ]
