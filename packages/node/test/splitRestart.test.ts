@@ -1,8 +1,10 @@
 import t from 'tap'
 import { groupId, utf8 } from '@kvorum/model'
-import { encodeMetaCommand } from '@kvorum/placement'
+import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
+import { split, untilShards, valuesAt } from './merges.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
-import { ALL, get, pairs, put } from './requests.js'
+import { ALL, get, pairs, put, reply } from './requests.js'
+import { leadWith } from './threeShards.js'
 
 /** Numbers that are the same in every run. */
 function numbers(seed: number): (below: number) => number {
@@ -100,3 +102,32 @@ t.test(
     }
   },
 )
+
+t.test('a split finishes, although the majority of the left half first needs a snapshot of it', async t => {
+  for (const starts of [[], ['x']]) {
+    const limits = { snapshotEntries: 5, catchUpEntries: 5 }
+    const cluster = new MiniCluster({
+      ranges: rangesBetween(starts.map(utf8)),
+      oracle: starts.length > 0,
+      limits,
+    })
+    const [next, leader, behind] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+    cluster.run(500)
+    for (const group of [0, 1]) leadWith(leader, group)
+    const isSplitAt = ({ state }: MiniNode): boolean => state.groups.size === starts.length + 3
+    // Once the leader has applied the split, the meta group hears no more from it.
+    cluster.isLost = (parcel, to) =>
+      parcel.kind === 'raft' && (parcel.group === META ? isSplitAt(leader) : to === behind.id)
+    for (let count = 0; count < 50; count++) reply(cluster.ask(leader, put('k', 'old')))
+    cluster.run(500)
+    reply(cluster.ask(leader, split('m')))
+    cluster.until(() => isSplitAt(next))
+    cluster.run(50)
+    leader.kill()
+    t.equal(metaOf(next)!.operations.length, 1, 'the map does not have the split')
+    cluster.isLost = () => false
+    untilShards(cluster, starts.length + 2)
+    for (const key of ['k', 'n']) reply(cluster.ask(next, put(key, 'new')))
+    t.equal(valuesAt(behind), 'k=new n=new')
+  }
+})

@@ -75,6 +75,7 @@ import { refuseWrite } from './spaceRefusals.js'
 import { takeRequest } from './takenRequests.js'
 import { whyTooLarge } from '../shards/mergeView.js'
 import { answersSerializably } from '../reads/serializableReads.js'
+import { confirmsSplit } from './repeatedSplit.js'
 
 /**
  * The way of a request:
@@ -450,7 +451,7 @@ const isAsked = ({ origin }: Call): boolean =>
   origin.kind === 'client' || origin.kind === 'peer' || origin.kind === 'part' || origin.kind === 'own'
 
 function proposeUnlessRefused(turn: Turn, group: Group, call: Call): void {
-  if (isLeftOut(turn, group, call)) return
+  if (isLeftOut(turn, group, call) || confirmsSplit(turn, group, call)) return
   if (
     turn.now < group.refusesPreparesUntil &&
     call.request.kind === 'transaction' &&
