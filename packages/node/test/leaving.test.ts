@@ -86,10 +86,13 @@ t.test(
       MiniNode,
     ]
     const unseen = nodeId(9n)
-    removed.state.roster = { ...removed.state.roster, index: 1_000, removed: [removed.id, unseen] }
-    stays.state.roster = { ...stays.state.roster, index: 1_000, removed: [unseen] }
+    const first = cluster.leaderOf(0)!
+    order(first, { kind: 'addMember', node: unseen, peerUrls: ['http://n9'], learner: true, strict: false })
+    order(first, { kind: 'removeMember', node: unseen, strict: false })
     cluster.run(500)
     t.strictSame(stays.state.rosterDuty.turnedAway, [unseen])
+    removed.state.roster = { ...removed.state.roster, index: 1_000, removed: [removed.id, unseen] }
+    cluster.run(500)
     t.strictSame(removed.state.rosterDuty.turnedAway, [])
   },
 )

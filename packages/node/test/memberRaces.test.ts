@@ -199,3 +199,20 @@ for (const isPromoted of [false, true]) {
     t.match(cluster.ask(founder, put('a', 'v')), { ok: true })
   })
 }
+
+void t.test('a voter that knows of a removed member only from a roster does not send it away', async t => {
+  const cluster = new MiniCluster()
+  cluster.nodesMayEnd = true
+  const [first, second, behind] = cluster.nodes as Three
+  cluster.run(500)
+  const missesNews = (parcel: Parcel, to: NodeId): boolean => parcel.kind === 'raft' && to === behind.id
+  cluster.isLost = missesNews
+  const removed = addTo(cluster, 4n, false)
+  cluster.isLost = (parcel, to) => missesNews(parcel, to) || entriesTo(second.id, 1)(parcel, to)
+  order(first, { kind: 'removeMember', node: removed.id, strict: false })
+  cluster.run(500)
+  t.strictSame(behind.state.roster.removed, [removed.id])
+  t.strictSame(behind.state.rosterDuty.turnedAway, [])
+  cluster.isLost = () => false
+  cluster.until(() => behind.state.rosterDuty.turnedAway.length === 1 && removed.fatal !== null, 30_000)
+})

@@ -1,5 +1,5 @@
 import { META_GROUP, type GroupId, type NodeId } from '@kvorum/model'
-import { mayCountFormer } from '@kvorum/placement'
+import { formerMember, mayCountFormer } from '@kvorum/placement'
 import { configAt, isVoter } from '@kvorum/raft'
 import { isLearnerMember, metaOf } from '../state/membership.js'
 import type { Group, NodeState } from '../state/state.js'
@@ -14,10 +14,17 @@ export const isCounted = (state: NodeState, node: NodeId): boolean =>
 
 /** The same of the groups of other nodes too, as far as it is known here that they do not. */
 export const mayBeCounted = (state: NodeState, node: NodeId): boolean =>
+  !hasAppliedRemoval(state, node) ||
   isCounted(state, node) ||
   mayBeCountedUnseen(state, node) ||
   lacksShard(state) ||
   [...state.groups.values()].some(group => mayLag(state, group))
+
+/** A peer's roster is not enough. The meta group lets a member go last, but a replica from before the member joined never had it. */
+function hasAppliedRemoval(state: NodeState, node: NodeId): boolean {
+  const meta = metaOf(state)
+  return meta !== null && formerMember(meta, node) !== undefined
+}
 
 /**
  * Whether a shard that belongs on every member has no replica here yet. A snapshot from after a split leaves the right half
@@ -34,8 +41,7 @@ function lacksShard(state: NodeState): boolean {
 
 /**
  * A replica that is behind may never have heard of a member that votes by now. The signs are that the replica has no vote
- * itself yet, or that it has missed a removal. They say nothing on a removed member, nor does the first on a learner; neither of these
- * tells another member to stop.
+ * itself yet, or that it has missed a removal. They say nothing on a removed member, nor does the first on a learner.
  */
 function mayLag(state: NodeState, { raft }: Group): boolean {
   const isPlaced = (metaOf(state)?.placement.shards.length ?? 0) > 0

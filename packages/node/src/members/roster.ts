@@ -1,7 +1,7 @@
 import type { Millis, NodeId, Roster } from '@kvorum/model'
 import type { MetaState } from '@kvorum/placement'
 import { forwardsLost } from '../requests/dispatch.js'
-import { isLearnerMember, metaOf } from '../state/membership.js'
+import { metaOf } from '../state/membership.js'
 import { fatal, note, sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { PeerPlace } from '../state/types.js'
 import { isCounted, isNamed, isRemoved, mayBeCounted } from './counted.js'
@@ -79,14 +79,9 @@ function tellTransport(turn: Turn): void {
   turn.out.peers = { peers: [...state.peers.values()].map(placeOf), removed: state.rosterDuty.turnedAway }
 }
 
-/**
- * Who is told that it was removed ends for good: of one that a group may still count, nobody must say so. A learner never does,
- * because groups change their members without it.
- */
+/** Who is told that it was removed ends for good: of one that a group may still count, nobody must say so. */
 const toTurnAway = (state: NodeState): NodeId[] =>
-  isLearnerMember(state)
-    ? []
-    : state.roster.removed.filter(node => !state.peers.has(node) && !mayBeCounted(state, node))
+  state.roster.removed.filter(node => !state.peers.has(node) && !mayBeCounted(state, node))
 
 const placeOf = ({ node, urls, said }: Peer): PeerPlace => ({
   node,
@@ -166,7 +161,7 @@ function letGo(turn: Turn, node: NodeId): void {
   const peer = state.peers.get(node)
   if (peer === undefined) return
   note(turn, 'info', 'A removed member has left all groups on this node', { member: node.toString(16) })
-  if (peer.record !== null && !isLearnerMember(state)) {
+  if (peer.record !== null) {
     const { incarnation, boot, nonce } = peer.record
     const identity = { incarnation, boot, nonce }
     sendTo(turn, node, { kind: 'refused', reason: 'removedMember', identity })

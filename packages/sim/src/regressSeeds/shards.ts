@@ -413,4 +413,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'a merge waited for a commit, and the commit for a snapshot that only fitted after the merge',
   },
+  {
+    seed: 15007,
+    profile: 'filling',
+    draw: 14,
+    found: 'a voter was told to stop by a member that knew of it only from a roster',
+  },
 ]
