@@ -6,7 +6,14 @@ import { kvModel, mayBeOld } from './check/models/kv.js'
 import { checkRevisionOrder } from './check/revisionOrder.js'
 import { Cluster } from './cluster/cluster.js'
 import { demandExpiries } from './demands/expiries.js'
-import { compareStates, crashAll, demand, demandHashes, demandProgress } from './demands/phases.js'
+import {
+  compareStates,
+  crashAll,
+  demand,
+  demandHashes,
+  demandProgress,
+  demandServiceWithout,
+} from './demands/phases.js'
 import { replay } from './demands/replay.js'
 import { Service } from './demands/service.js'
 import { compareHistories } from './demands/histories.js'
@@ -14,6 +21,7 @@ import { compareSizes } from './demands/sizes.js'
 import { soundNodes } from './demands/soundReplicas.js'
 import { demandNobodyNamed, tamper } from './demands/tampering.js'
 import { SECOND, type Micros } from './determinism/schedule.js'
+import { loseMember } from './operators/lastingLoss.js'
 import { Failure } from './invariants/failure.js'
 import { Violation } from './invariants/violation.js'
 import { Handover } from './operators/handover.js'
@@ -116,6 +124,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   service.start()
   bursts.start()
   schedule.runUntil(plan.warmUp + plan.safetyTime)
+  const lost = loseMember(cluster)
   operator.finish()
   splitter.stop()
   handover.stop()
@@ -125,6 +134,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   service.stop()
   bursts.stop()
   nemesis.heal()
+  if (lost !== null) demandServiceWithout(cluster, lost)
   upgrader.finish()
   replaceDamaged(cluster)
   demandNobodyNamed(cluster)

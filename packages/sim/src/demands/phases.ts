@@ -4,6 +4,7 @@ import type { Group, NodeState } from '@kvorum/node'
 import { EMPTY_AUTH, metaWrites } from '@kvorum/placement'
 import type { Cluster } from '../cluster/cluster.js'
 import { MILLISECOND, SECOND, type Micros } from '../determinism/schedule.js'
+import type { SimNode } from '../node/simNode.js'
 import { Failure } from '../invariants/failure.js'
 import { keyPrefix, type Area } from '../plan/plan.js'
 import { isSplit } from '../plan/swarm.js'
@@ -22,6 +23,13 @@ import { isSpread } from './zones.js'
 const FRESH_WRITES = 10
 /** So long a leader that compares its data at the start waits for a lost member, before it sends others a snapshot. */
 const LOST_SOURCE = 10 * SECOND
+
+/** The majority must serve all keys by itself. Only then is the lost member started again. */
+export function demandServiceWithout(cluster: Cluster, lost: SimNode): void {
+  const others = cluster.nodes.filter(node => node !== lost)
+  for (const area of cluster.areas) writeAndRead(cluster, area, others, 'majority')
+  lost.revive()
+}
 
 export function demandProgress(
   cluster: Cluster,
@@ -113,11 +121,15 @@ function leads(cluster: Cluster, group: GroupId): boolean {
   return false
 }
 
-/** One after the other, at any node, until so many have succeeded. */
 function freshWrites(cluster: Cluster, group: Area): void {
   const shard = isSplit(cluster.plan.swarm.cluster) ? cluster.dataGroups[0] : group
   const nodes = [...sound(cluster)].filter(one => one.group.id === shard).map(({ node }) => node)
-  const client = new Client(cluster, cluster.random.stream(`fresh ${group}`), nodes)
+  writeAndRead(cluster, group, nodes, 'fresh')
+}
+
+/** One after the other, at any of the nodes, until so many have succeeded. The label keeps the values of a run unique. */
+function writeAndRead(cluster: Cluster, group: Area, nodes: readonly SimNode[], label: string): void {
+  const client = new Client(cluster, cluster.random.stream(`${label} ${group}`), nodes)
   const recorder = cluster.histories.get(group)!
   let left = FRESH_WRITES
   let refused = 0
@@ -126,7 +138,7 @@ function freshWrites(cluster: Cluster, group: Area): void {
     client.askKv(
       group,
       recorder,
-      { kind: 'write', op: put(key, `fresh ${group} ${left} ${refused}`) },
+      { kind: 'write', op: put(key, `${label} ${group} ${left} ${refused}`) },
       outcome => {
         if (outcome.kind !== 'ok') refused++
         client.askKv(group, recorder, { kind: 'read', op: get(key), serializable: false }, read => {
@@ -140,7 +152,7 @@ function freshWrites(cluster: Cluster, group: Area): void {
     )
   }
   write()
-  demand(cluster, `fresh writes in group ${group}`, 30 * SECOND, () => left === 0)
+  demand(cluster, `${label} writes in group ${group}`, 30 * SECOND, () => left === 0)
 }
 
 function converged(cluster: Cluster): boolean {

@@ -1,6 +1,7 @@
 import { withFewReplicas } from './fewReplicas.js'
 import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
+import { withLastingLoss } from './lastingLoss.js'
 import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
 import { withManyChecks } from './manyChecks.js'
@@ -136,6 +137,10 @@ export const LAYERED_PROFILES = {
       'fences',
       'lines',
     ],
+  },
+  lastingLoss: {
+    add: withLastingLoss,
+    bases: ['shards', 'shards', 'moves', 'sessions', 'leasedWrites', 'fences'],
   },
   manyChecks: { add: withManyChecks, bases: ['beats'] },
   quickMerges: { add: withQuickMerges, bases: ['resends'] },

@@ -457,4 +457,5 @@ export const PROFILES = [
   'lags',
   'filling',
   'manyChecks',
+  'lastingLoss',
 ] as const

@@ -196,6 +196,8 @@ export interface Recurring {
 }
 
 export interface FaultOptions {
+  /** One member stays down until the others have shown that they serve without it. */
+  readonly lastingLoss?: boolean
   /** A turn of a node takes up to so much longer. Absent: it does not. */
   readonly slowTurnMax?: Micros
   /** Single kinds of messages are late; see node/stragglers.ts. */
