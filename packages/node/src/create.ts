@@ -157,7 +157,8 @@ function load(turn: Turn, group: Group, bootstrap: Bootstrap): void {
     step: loadGroup(turn.state, group, bootstrap),
     done: later => {
       groupLoaded(later, group)
-      if ((group.machine.shard?.epoch ?? 1) > 1) searchStore(later, bootstrap)
+      // A half-installed shard has no epoch, and may have been split as well.
+      if (group.machine.installing || (group.machine.shard?.epoch ?? 1) > 1) searchStore(later, bootstrap)
     },
     failed: later => {
       startWithoutState(later, group)

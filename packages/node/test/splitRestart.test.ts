@@ -131,3 +131,36 @@ t.test('a split finishes, although the majority of the left half first needs a s
     t.equal(valuesAt(behind), 'k=new n=new')
   }
 })
+
+t.test(
+  'a restart finds the right half, while the left is half installed and the map is from before the split',
+  async t => {
+    const cluster = new MiniCluster({
+      ranges: rangesBetween([utf8('x')]),
+      oracle: true,
+      limits: { snapshotEntries: 5, catchUpEntries: 5 },
+    })
+    const [first, , behind] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+    const right = groupId(3)
+    cluster.run(500)
+    const losing = (groups: readonly number[]): void => {
+      cluster.isLost = (parcel, to) =>
+        to === behind.id &&
+        (parcel.kind === 'snapshotChunk' || (parcel.kind === 'raft' && groups.includes(parcel.group)))
+    }
+    losing([0])
+    reply(cluster.ask(first, split('m')))
+    cluster.until(() => behind.state.groups.has(right))
+    reply(cluster.ask(first, put('n', 'v')))
+    losing([0, 1])
+    for (let count = 0; count < 50; count++) reply(cluster.ask(first, put('k', 'v')))
+    cluster.run(500)
+    losing([0])
+    cluster.until(() => behind.state.groups.get(groupId(1))!.installing?.phase === 'pulling')
+    behind.kill()
+    behind.restart()
+    cluster.run(50)
+    t.equal(metaOf(behind)!.shards.shards.length, 2, 'its map does not have the split')
+    t.ok(behind.state.groups.get(right)?.machine.shard, 'the right half has its state')
+  },
+)
