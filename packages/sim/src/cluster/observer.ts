@@ -397,7 +397,8 @@ export class Observer {
     const digest = machine.shard === null ? null : `${machine.shard.digest}`
     if (replica.installs && group.installing === null) {
       replica.installs = false
-      replica.applied = machine.applied
+      // In the same turn it may have gone on to entries that nobody had applied before.
+      replica.applied = Math.min(machine.applied, truth.applied)
       if (digest !== null) {
         this.invariants.observe({ kind: 'storeOpened', at: replica.at, applied: machine.applied, digest })
       }

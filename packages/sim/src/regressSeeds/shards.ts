@@ -419,4 +419,22 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'a voter was told to stop by a member that knew of it only from a roster',
   },
+  {
+    seed: 111,
+    profile: 'lastingLoss',
+    draw: 14,
+    found: 'a split waited for a commit, and the commit for a snapshot that only fitted after the split',
+  },
+  {
+    seed: 136,
+    profile: 'lastingLoss',
+    draw: 14,
+    found: 'a restart with a half-installed left half and an old map did not load the right half',
+  },
+  {
+    seed: 127,
+    profile: 'lastingLoss',
+    draw: 14,
+    found: 'the truth missed entries that were first applied in the turn that installed a snapshot',
+  },
 ]
