@@ -216,3 +216,27 @@ void t.test('a voter that knows of a removed member only from a roster does not 
   cluster.isLost = () => false
   cluster.until(() => behind.state.rosterDuty.turnedAway.length === 1 && removed.fatal !== null, 30_000)
 })
+
+void t.test('a voter that is still empty stays until its shard has moved away', async t => {
+  const limits = { snapshotEntries: 5, catchUpEntries: 5 }
+  const cluster = new MiniCluster({ nodes: 4, replicas: 3, oracle: true, limits })
+  const [first, second, empty] = cluster.nodes as Three
+  const right = groupId(2)
+  cluster.run(500)
+  const losing = (groups: readonly number[]): void => {
+    cluster.isLost = (parcel, to) => to >= empty.id && parcel.kind === 'raft' && groups.includes(parcel.group)
+  }
+  losing([1, 2])
+  reply(cluster.ask(first, split('m')))
+  for (let count = 0; count < 50; count++) reply(cluster.ask(first, put('a', 'v')))
+  cluster.run(500)
+  losing([2])
+  cluster.until(() => empty.state.groups.has(right))
+  order(first, { ...move([1n, 2n, 3n], [1n, 2n, 4n]), group: right } as MetaCommand)
+  cluster.run(500)
+  first.kill()
+  losing([])
+  cluster.run(3_000)
+  t.match(cluster.ask(second, put('x', 'v')), { ok: true })
+  cluster.until(() => !empty.state.groups.has(right))
+})

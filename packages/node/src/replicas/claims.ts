@@ -1,5 +1,5 @@
 import { rangeContains, rangesOverlap, type GroupId, type KeyRange } from '@kvorum/model'
-import { descriptorOf, routeRanges, type ShardMap } from '@kvorum/placement'
+import { descriptorOf, routeRanges, type PlacedShard, type ShardMap } from '@kvorum/placement'
 import { hasState } from '../state/groupMachine.js'
 import type { Group, NodeState } from '../state/state.js'
 import { metaOf } from '../state/membership.js'
@@ -59,4 +59,11 @@ export function reclaimRange(state: NodeState, group: Group): boolean {
   group.range = range
   group.rangeLost = false
   return true
+}
+
+/** The shard is moving, and this node was one of its voters. One that has missed the shard's split votes before it has any state. */
+export function isStillListed(state: NodeState, { group, settled }: PlacedShard): boolean {
+  const meta = metaOf(state)
+  if (settled || meta === null) return false
+  return descriptorOf(meta.shards, group)?.replicas.some(({ node }) => node === state.options.self) === true
 }

@@ -5,7 +5,7 @@ import { waitForSnapshot } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { createShardHub } from '../watch/hub.js'
-import { areClaimsKnown, NO_KEYS, takenShards } from './claims.js'
+import { areClaimsKnown, isStillListed, NO_KEYS, takenShards } from './claims.js'
 import { takeDormant } from './dormant.js'
 import { emptyGroup, failsClosed } from './groups.js'
 
@@ -30,11 +30,13 @@ export function openMissing(turn: Turn): void {
 }
 
 /** Not a shard that is placed elsewhere, nor one that went from here and is not known to be gone. */
-function mayBeHere({ options, replicas }: NodeState, meta: MetaState, group: GroupId): boolean {
+function mayBeHere(state: NodeState, meta: MetaState, group: GroupId): boolean {
+  const { options, replicas } = state
   if (replicas.dissolved.has(group)) return false
   const placed = placedShard(meta, group)
   if (placed === undefined) return true
-  return placed.nodes.includes(options.self) && replicas.marks === 'read' && !replicas.retired.has(group)
+  const belongsHere = placed.nodes.includes(options.self) || isStillListed(state, placed)
+  return belongsHere && replicas.marks === 'read' && !replicas.retired.has(group)
 }
 
 function open(turn: Turn, id: GroupId, meta: Group): void {

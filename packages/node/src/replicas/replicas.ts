@@ -29,7 +29,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { leaveWatchers, suspendWatchers } from '../watch/watchers.js'
-import { areClaimsKnown, keysToClear, NO_KEYS, reclaimRange } from './claims.js'
+import { areClaimsKnown, isStillListed, keysToClear, NO_KEYS, reclaimRange } from './claims.js'
 import { isMapNewerThan, noticeDropped } from './dropped.js'
 import { leadershipLost } from './leadership.js'
 import type { Retired } from './replicaRecords.js'
@@ -68,7 +68,7 @@ export function tendReplicas(turn: Turn): void {
 function mayRetire(turn: Turn, group: Group, placed: PlacedShard): boolean {
   const { raft } = group
   // What a newcomer opened before it had the map: nobody can count on it.
-  if (isEmpty(group)) return true
+  if (isEmpty(group) && !isStillListed(turn.state, placed)) return true
   if (!placed.settled || raft === null) return false
   const last = raft.configs.at(-1)
   if (last === undefined || last.index <= placed.settledAt || !isMember(last.config, group.replica))

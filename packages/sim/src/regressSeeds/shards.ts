@@ -437,4 +437,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'the truth missed entries that were first applied in the turn that installed a snapshot',
   },
+  {
+    seed: 456,
+    profile: 'lastingLoss',
+    draw: 14,
+    found: 'an empty voter of a right half retired when a move began, and the shard lost its majority',
+  },
 ]
