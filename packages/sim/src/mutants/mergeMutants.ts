@@ -17,7 +17,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'needsRevision(command) && isFrozen(machine))',
     replacement: 'false)',
     profile: 'merges',
-    seeds: [4],
+    seeds: [10],
   },
   {
     id: 'M69',
@@ -64,7 +64,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: ' && isUseless(state, group))',
     replacement: ' && false)',
     profile: 'merges',
-    seeds: [2],
+    seeds: [3],
   },
   {
     id: 'M74',

@@ -87,7 +87,7 @@ export const MUTANTS: readonly Mutant[] = [
     ],
     profile: 'members',
     draw: 13,
-    seeds: [5],
+    seeds: [80],
     test: 'raft/dist/test/paper.test.js',
     breaks: 'I12',
   },

@@ -225,7 +225,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: ';',
     profile: 'sessions',
     draw: 11,
-    seeds: [1],
+    seeds: [2],
   },
   {
     id: 'M62',
@@ -245,7 +245,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [1],
+    seeds: [14],
   },
   {
     id: 'M64',
@@ -305,7 +305,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [10],
+    seeds: [1],
     test: 'machine/dist/test/sharedHistory.test.js',
     breaks: 'I62',
   },
@@ -364,7 +364,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'mapChanged: false',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [57],
+    seeds: [7],
     test: 'node/dist/test/joiningAgain.test.js',
   },
   {
@@ -386,7 +386,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '&& false',
     profile: 'lastCopies',
     draw: 13,
-    seeds: [63],
+    seeds: [61],
     test: 'node/dist/test/leaving.test.js',
   },
   {
@@ -405,6 +405,13 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/members/counted.js',
     text: "machine.kind === 'shard' && names(",
     replacement: 'false && names(',
+    also: [
+      {
+        file: 'node/dist/members/counted.js',
+        text: 'const lacks = (group) => !state.groups.has(group)',
+        replacement: 'const lacks = () => false',
+      },
+    ],
     profile: 'stalledStores',
     draw: 13,
     seeds: [329],
