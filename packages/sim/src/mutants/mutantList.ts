@@ -136,7 +136,7 @@ export const MUTANTS: readonly Mutant[] = [
       { file: 'node/dist/members/roster.js', text: '    leaveIfRemoved(turn);', replacement: '' },
     ],
     profile: 'members',
-    seeds: [3],
+    seeds: [22],
   },
   {
     id: 'M19',
