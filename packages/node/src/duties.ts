@@ -17,6 +17,7 @@ import { sayZone } from './members/zone.js'
 import { beginWaitingInstalls } from './replicas/installQueue.js'
 import { openMissing } from './replicas/missingReplicas.js'
 import { tendReplicas } from './replicas/replicas.js'
+import { confirmRightHalves } from './replicas/rightHalves.js'
 import { driveInstall } from './replicas/snapshotInstall.js'
 import { expireStreams } from './replicas/snapshotSend.js'
 import { driveAuthChanges } from './requests/authChanges.js'
@@ -94,6 +95,7 @@ export function doDuties(turn: Turn): void {
   retryElsewhere(turn)
   tendReplicas(turn)
   tendAbsorbed(turn)
+  confirmRightHalves(turn)
   driveMerge(turn)
   driveBalance(turn)
   openMissing(turn)

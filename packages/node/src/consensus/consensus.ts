@@ -5,6 +5,7 @@ import { nodeOfReplica } from '../state/membership.js'
 import { sendTo, type Group, type Turn } from '../state/state.js'
 import { gatherBeat, isBeat, isCrowded } from './beatOutbox.js'
 import { keepEarly } from './earlyMessages.js'
+import { takenPart } from './withheld.js'
 import { stopIfEntriesLost } from './lostEntries.js'
 
 /** Everything that goes into raft goes through here; what comes out of it is collected in settle.ts. */
@@ -16,7 +17,9 @@ export function stepGroup(turn: Turn, group: Group, event: RaftEvent): void {
 
 export function receiveRaft(turn: Turn, from: NodeId, groupId: GroupId, message: Message): void {
   const group = receivedBy(turn, from, groupId, message)
-  if (group !== null) stepGroup(turn, group, { kind: 'receive', now: turn.now, message })
+  if (group === null) return
+  const taken = message.kind === 'append' ? takenPart(turn, group, message) : message
+  if (taken !== null) stepGroup(turn, group, { kind: 'receive', now: turn.now, message: taken })
 }
 
 /** Whom the message is for; null: nobody here, it does not come from where its sender lives, or it has stopped this node. */

@@ -1,5 +1,6 @@
 import { IdMap, NO_REPLICA, type GroupId, type KeyRange } from '@kvorum/model'
 import { createProgressMarks } from '../calls/stages.js'
+import { createWithheld } from '../consensus/withheld.js'
 import { createOpening } from '../consensus/opening.js'
 import { createLeaseClock } from '../leases/leases.js'
 import { createReads } from '../reads/reads.js'
@@ -57,6 +58,7 @@ export const emptyGroup = (
   cleared: null,
   mayHaveRows: false,
   splitUnsynced: false,
+  awaitsRightHalf: range !== null,
   quarantined: null,
   repairs: createRepairs(),
   durableApplied: 0,
@@ -67,6 +69,7 @@ export const emptyGroup = (
   heard: new Map(),
   members: { term: 0, askedUntil: 0 },
   opening: createOpening(),
+  withheld: createWithheld(),
 })
 
 /** Damage that cannot be told from lost votes and entries: the replica neither votes nor answers. */

@@ -20,16 +20,17 @@ import {
   overlayPut,
   unmarkRetired,
 } from '@kvorum/machine'
-import { loadMetaKeys } from '@kvorum/placement'
+import { loadMetaKeys, MERGES_FROM_LEVEL, operationOn } from '@kvorum/placement'
 import { encodeConfig } from '@kvorum/raft'
 import { failCall } from '../calls/calls.js'
 import { mapApplied } from '../calls/routing.js'
 import { stepGroup } from '../consensus/consensus.js'
+import { isPromised } from '../consensus/withheld.js'
 import { rosterApplied } from '../members/roster.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
 import { forgetState, hasState, keepFoundings, loadGroup } from '../state/groupMachine.js'
-import { leaderNode, nodeOfReplica } from '../state/membership.js'
+import { leaderNode, metaOf, nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
 import { clearRows } from '../store/clearRows.js'
@@ -76,6 +77,7 @@ export interface SnapshotOffer {
 export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): void {
   const from = nodeOfReplica(group, offer.from)
   if (from === null || group.installing !== null || group.repairs.givenUp) return
+  if (isPromised(turn.state, group)) return
   const { quarantined, rangeLost } = group
   const hasAllVersions = hasState(group) || (quarantined === null && group.cleared !== null)
   if (!reclaimRange(turn.state, group)) return
@@ -140,6 +142,15 @@ const isMapped = ({ shards }: NodeState, id: GroupId, range: KeyRange): boolean 
   shards.shards.every(shard => shard.group !== id || rangeCovers(range, shard.range))
 
 /**
+ * The snapshot may be from before a merge that the map already has. Its sender may need this replica to find out that the
+ * merge is committed. Watchers wait until the replica has all keys.
+ */
+function mayPrecedeMerge(state: NodeState, id: GroupId): boolean {
+  const meta = metaOf(state)
+  return meta !== null && meta.level >= MERGES_FROM_LEVEL && operationOn(meta, id) === undefined
+}
+
+/**
  * The snapshot says which keys it is of. They may be more than this replica had: then what lies there is cleared first,
  * and the chunk asked for again. And another replica of this node may still have some of them, when a split has been
  * applied here and not there, or there and not here: then the snapshot waits until one comes that fits.
@@ -147,7 +158,8 @@ const isMapped = ({ shards }: NodeState, id: GroupId, range: KeyRange): boolean 
 function fitsHere(turn: Turn, group: Group, installing: Installing, meta: SnapshotMeta): boolean {
   if (group.range === null) return true
   const range = meta.range ?? ALL_KEYS
-  if (isTaken(turn.state, range, group.id) || !isMapped(turn.state, group.id, range)) {
+  const isKnown = isMapped(turn.state, group.id, range) || mayPrecedeMerge(turn.state, group.id)
+  if (isTaken(turn.state, range, group.id) || !isKnown) {
     giveUp(turn, group)
     return false
   }
@@ -319,6 +331,7 @@ function installed(turn: Turn, group: Group, meta: SnapshotMeta): void {
   const { machine } = group
   group.installing = null
   group.quarantined = null
+  group.awaitsRightHalf = machine.kind === 'shard'
   machine.installing = false
   machine.config ??= { index: meta.index, value: meta.config }
   group.durableApplied = machine.applied

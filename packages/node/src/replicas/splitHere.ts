@@ -25,6 +25,7 @@ import { clearRetired } from './replicas.js'
 export function splitHere(turn: Turn, left: Group, index: Index, machine: Machine): void {
   const { state } = turn
   left.range = left.machine.shard?.range ?? left.range
+  left.awaitsRightHalf = true
   learnSplit(state, {
     kind: 'split',
     group: left.id,

@@ -71,7 +71,7 @@ function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Gro
   const { electionTimeoutMs } = state.options
   const elapsed = (now - duty.since) / electionTimeoutMs
   const right = state.groups.get(duty.right)
-  if (right === undefined || right.raft === null || !hasState(right)) {
+  if (right === undefined || right.raft === null || !hasState(right) || isLogNeeded(right)) {
     if (elapsed > TRIES_FOR) makeWay(turn, left)
     return
   }
@@ -88,6 +88,9 @@ function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Gro
     duty.call = proposeOwn(turn, left, null, { kind: 'absorb', right: right.id, epoch, frozenBy })
   } else send(turn, duty, right.id, { kind: 'freeze', compacted })
 }
+
+/** Its log ends with the merge, and a member may still need that to apply a split. */
+const isLogNeeded = ({ awaitsRightHalf, machine }: Group): boolean => awaitsRightHalf && !isFrozen(machine)
 
 function finish(turn: Turn, duty: MergeDuty, merged: Machine): void {
   if (isHome(merged) || duty.isHomeTold)

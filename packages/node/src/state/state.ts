@@ -22,6 +22,7 @@ import type { Remotes } from '../calls/remotes.js'
 import type { ProgressMarks } from '../calls/stages.js'
 import type { EarlyMessage } from '../consensus/earlyMessages.js'
 import type { MovingLeader } from '../consensus/moveLeader.js'
+import type { Withheld } from '../consensus/withheld.js'
 import type { Opening } from '../consensus/opening.js'
 import type { GroupTimers } from '../consensus/timers.js'
 import type { Duties } from '../duties.js'
@@ -262,6 +263,7 @@ export interface Group {
   readonly heard: Map<ReplicaId, NodeId>
   /** The first election of this start; null: it is over. */
   opening: Opening | null
+  readonly withheld: Withheld
 
   // store
   /** Applied index covered by a store write that is on disk; the log may be purged up to it. */
@@ -314,6 +316,8 @@ export interface Group {
   mayHaveRows: boolean
   /** A split has made it, and the store has not synced that yet. Its log takes no entries meanwhile. */
   splitUnsynced: boolean
+  /** A shard that was split from it may not be on a majority yet: see replicas/rightHalves.ts. */
+  awaitsRightHalf: boolean
 }
 
 /** One turn in progress. */

@@ -229,9 +229,14 @@ function purgeableUpTo(turn: Turn, group: Group, held: Index): Index {
   return Math.min(held, Math.max(tail, group.logBytes.cutAt), purgeableForSnapshots(turn.state, group))
 }
 
-/** A follower goes on from the index of its snapshot. The entries behind that stay while it is sent, and the disk has room. */
+/**
+ * A follower goes on from the index of its snapshot, so the entries behind that stay while it is sent. All stay while a follower
+ * must not need a snapshot. Both only as long as the disk has room.
+ */
 export function purgeableForSnapshots({ streams, diskRoom, options }: NodeState, group: Group): Index {
-  if (streams.size === 0 || diskRoom.room !== 'enough') return Infinity
+  if (diskRoom.room !== 'enough') return Infinity
+  if (group.awaitsRightHalf) return 0
+  if (streams.size === 0) return Infinity
   let oldest = Infinity
   for (const { group: sent, source } of streams.values())
     if (sent === group && source !== null) oldest = Math.min(oldest, source.meta.index)

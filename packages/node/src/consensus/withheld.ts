@@ -1,0 +1,141 @@
+import {
+  decodeShardCommand,
+  isAbsorb,
+  MalformedError,
+  type AbsorbCommand,
+  type Entry,
+  type Index,
+  type Millis,
+  type Term,
+} from '@kvorum/model'
+import { termAt, type Message, type Raft } from '@kvorum/raft'
+import { hasState, isFrozen } from '../state/groupMachine.js'
+import type { Group, NodeState, Turn } from '../state/state.js'
+
+/**
+ * A follower helps to commit only entries that it will be able to apply. Otherwise the leader could go on with the only
+ * usable copy, and leave a third replica so far behind that it deletes its rows for a snapshot. To the leader, an answer that
+ * is withheld looks like a lost message. See docs/decisions/0036-never-a-single-copy.md.
+ */
+export interface Withheld {
+  /** The merges in this replica's log that it has not applied yet. */
+  merges: readonly LoggedMerge[]
+  /** Since when it has been withholding its answer to entries of this term's leader; null: it is not. */
+  since: { readonly term: Term; readonly at: Millis } | null
+}
+
+interface LoggedMerge {
+  readonly index: Index
+  readonly term: Term
+  readonly command: AbsorbCommand
+}
+
+type Append = Extract<Message, { kind: 'append' }>
+
+export const createWithheld = (): Withheld => ({ merges: [], since: null })
+
+/** In election timeouts; see `isStuck`. */
+const STUCK_AFTER = 5
+
+/** The part of an append that this replica takes. Null: none of its entries, so it gets no answer. */
+export function takenPart(turn: Turn, group: Group, append: Append): Append | null {
+  const { withheld, machine } = group
+  const raft = group.raft!
+  if (machine.kind === 'meta' || append.term < raft.term) return append
+  if (!raft.lost && withheld.merges.length === 0 && !append.entries.some(absorbs)) {
+    withheld.since = null
+    return append
+  }
+  const count = countTaken(turn, group, append)
+  if (count === append.entries.length) return append
+  if (withheld.since?.term !== append.term) withheld.since = { term: append.term, at: turn.now }
+  return count === 0 ? null : { ...append, entries: append.entries.slice(0, count) }
+}
+
+function countTaken(turn: Turn, group: Group, { entries, commit, term }: Append): number {
+  const raft = group.raft!
+  dropPastMerges(group)
+  const holdsUp = (merge: LoggedMerge): boolean =>
+    !canAbsorb(turn.state, group, merge) && !isShutOut(turn, group, merge, term)
+  let waits = raft.lost || group.withheld.merges.some(holdsUp)
+  for (const [at, entry] of entries.entries()) {
+    const merge = absorbs(entry) ? mergeOf(entry) : null
+    waits ||= merge !== null && holdsUp(merge)
+    if (waits && entry.index > commit && !isInLog(raft, entry)) {
+      const isNewCommand = entry.kind === 'normal' && entry.term === term
+      if (isNewCommand || !isStuck(turn, group, term)) return at
+    }
+    if (merge !== null) mergeLogged(group, merge)
+  }
+  return entries.length
+}
+
+/**
+ * It has withheld its answer for long, and no snapshot is on its way. A new leader may not know what is committed, and have only a
+ * snapshot that is older than this log. So everything but its own commands is taken then.
+ */
+function isStuck({ state, now }: Turn, group: Group, term: Term): boolean {
+  const { since } = group.withheld
+  if (since?.term !== term || now - since.at < patienceMs(state)) return false
+  // Another shard's snapshot may be the one that this replica waits for, or hold its place.
+  return [...state.groups.values()].every(({ installing }) => installing === null)
+}
+
+/**
+ * Nobody will bring the frozen shard here: it has let this member go before the left one did, or has lost its majority to the
+ * merge. Waiting would stop the left shard for good.
+ */
+function isShutOut(turn: Turn, left: Group, { command }: LoggedMerge, term: Term): boolean {
+  if (!isStuck(turn, left, term)) return false
+  const right = turn.state.groups.get(command.right)?.raft ?? null
+  return right === null || right.leader === 0 || turn.now - right.contactAt >= patienceMs(turn.state)
+}
+
+const patienceMs = ({ options }: NodeState): Millis => STUCK_AFTER * options.electionTimeoutMs
+
+/** Whether this node's replica of the right shard gets as far as the freeze without anybody's help. */
+function canAbsorb({ groups }: NodeState, left: Group, { command }: LoggedMerge): boolean {
+  if ((left.machine.shard?.epoch ?? 0) >= command.epoch) return true
+  const right = groups.get(command.right)
+  if (right === undefined || right.raft === null || !hasState(right)) return false
+  return isFrozen(right.machine) || (isInLog(right.raft, command.frozenBy) && isStored(right, command))
+}
+
+const isStored = ({ raft }: Group, { frozenBy }: AbsorbCommand): boolean => raft!.stable >= frozenBy.index
+
+/** Also for one that was in the log before this node started. */
+export function mergeLogged({ withheld }: Group, merge: LoggedMerge): void {
+  if (withheld.merges.some(({ index, term }) => index === merge.index && term === merge.term)) return
+  withheld.merges = [...withheld.merges, merge]
+}
+
+/** Whether a merge that this node may have helped to commit needs the replica's rows. Then it takes no snapshot. */
+export function isPromised(state: NodeState, right: Group): boolean {
+  for (const left of state.groups.values()) {
+    if (left.withheld.merges.length === 0 || left.raft === null || !hasState(left)) continue
+    dropPastMerges(left)
+    const merge = left.withheld.merges.find(({ command }) => command.right === right.id)
+    if (merge !== undefined && hasState(right) && canAbsorb(state, left, merge)) return true
+  }
+  return false
+}
+
+function dropPastMerges({ withheld, raft, machine }: Group): void {
+  withheld.merges = withheld.merges.filter(merge => merge.index > machine.applied && isInLog(raft!, merge))
+}
+
+const isInLog = (raft: Raft, { index, term }: Pick<Entry, 'index' | 'term'>): boolean =>
+  termAt(raft, index) === term
+
+const absorbs = ({ kind, data }: Entry): boolean => kind === 'normal' && isAbsorb(data)
+
+/** Null: it cannot be read, which is reported when it is applied. */
+function mergeOf({ index, term, data }: Entry): LoggedMerge | null {
+  try {
+    const command = decodeShardCommand(data)
+    return command.kind === 'absorb' ? { index, term, command } : null
+  } catch (error) {
+    if (error instanceof MalformedError) return null
+    throw error
+  }
+}

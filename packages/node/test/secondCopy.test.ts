@@ -1,0 +1,138 @@
+import t from 'tap'
+import { groupId, isAbsorb, pointRange, utf8 } from '@kvorum/model'
+import type { Group } from '#src/state/state.js'
+import type { Parcel } from '#src/state/types.js'
+import { entriesTo } from './heldBack.js'
+import { merge, split, startsAt, untilShards, valuesAt } from './merges.js'
+import type { MiniNode } from './miniCluster.js'
+import { get, pairs, put, reply } from './requests.js'
+import { ledByFirst, type Led } from './threeShards.js'
+
+/** One member is lost for good at the worst moment, and the other two still have everything. */
+
+const SHORT_LOG = { limits: { snapshotEntries: 5, catchUpEntries: 2, flushAfterMs: 5 } }
+
+const replica = ({ state }: MiniNode, group: number): Group => state.groups.get(groupId(group))!
+
+const isOf = (parcel: Parcel, group: number): boolean => 'group' in parcel && parcel.group === group
+
+function writeMany({ cluster, leader }: Led, key: string): void {
+  for (let round = 0; round < 30; round++) reply(cluster.ask(leader, put(key, `${round}`)))
+  cluster.run(50)
+}
+
+/** The third member has the split in its log, and never hears that it is committed. The other one skips it by a snapshot. */
+function splitWithOneRightHalf(): Led {
+  const led = ledByFirst(SHORT_LOG)
+  const { cluster, leader, other, third } = led
+  cluster.isLost = (parcel, to) => to === other.id && isOf(parcel, 1)
+  writeMany(led, 'e')
+  const isSplit = (): boolean => leader.state.groups.has(groupId(4))
+  cluster.isLost = (parcel, to) =>
+    isOf(parcel, 4) || (isOf(parcel, 1) && (to === other.id || (to === third.id && isSplit())))
+  reply(cluster.ask(leader, split('d')))
+  cluster.until(isSplit)
+  cluster.isLost = (parcel, to) => isOf(parcel, 4) || (to === third.id && isOf(parcel, 1))
+  cluster.until(() => replica(other, 1).machine.shard?.epoch === 2)
+  writeMany(led, 'a')
+  return led
+}
+
+t.test('a split that only one member has applied survives the loss of that member', async t => {
+  const { cluster, leader, other, third } = splitWithOneRightHalf()
+  t.notOk(third.state.groups.has(groupId(4)), 'the right half is on one member')
+  leader.kill()
+  cluster.isLost = () => false
+  untilShards(cluster, 4)
+  t.equal(valuesAt(other), 'a=29 e=29')
+})
+
+t.test('the left half keeps its log only until a majority has the right half', async t => {
+  const led = splitWithOneRightHalf()
+  const kept = (): number => replica(led.leader, 1).machine.applied - replica(led.leader, 1).raft!.base.index
+  t.ok(kept() > 30)
+  led.cluster.isLost = () => false
+  untilShards(led.cluster, 4)
+  // A snapshot that was sent holds the log for ten seconds, too.
+  led.cluster.run(11_000)
+  writeMany(led, 'a')
+  t.ok(kept() < 10)
+})
+
+t.test('the left half gives its log up when the disk is low', async t => {
+  const { cluster, leader } = splitWithOneRightHalf()
+  const { raft } = replica(leader, 1)
+  const before = raft!.base.index
+  leader.disk = 'low'
+  cluster.until(() => {
+    leader.request(put('a', 'more'))
+    return raft!.base.index > before
+  })
+  t.ok(raft!.base.index > before + 30)
+})
+
+t.test('a shard is not merged away while its log is needed for a split', async t => {
+  const { cluster, leader, other } = ledByFirst(SHORT_LOG)
+  cluster.isLost = parcel => isOf(parcel, 4)
+  reply(cluster.ask(leader, split('k')))
+  cluster.until(() => startsAt(leader).length === 4)
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.run(1_000)
+  t.same(startsAt(other), ['', 'h', 'k', 'p'])
+  cluster.isLost = () => false
+  untilShards(cluster, 3)
+  t.same(startsAt(other), ['', 'k', 'p'])
+})
+
+/** The other member has only the left shard up to date, and the third only the right one. */
+function mergeWithSplitMajority(): Led {
+  const led = ledByFirst(SHORT_LOG)
+  const { cluster, leader, other, third } = led
+  cluster.isLost = (parcel, to) => entriesTo(other.id, 2)(parcel, to) || entriesTo(third.id, 1)(parcel, to)
+  reply(cluster.ask(leader, put('a', 'left')))
+  reply(cluster.ask(leader, put('k', 'right')))
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.until(() => leader.log.get(groupId(1))!.some(({ data }) => isAbsorb(data)))
+  return led
+}
+
+t.test('a member without the frozen shard does not help to commit its merge', async t => {
+  const { cluster, leader, other } = mergeWithSplitMajority()
+  cluster.run(2_000)
+  t.same(startsAt(other), ['', 'h', 'p'])
+  leader.kill()
+  cluster.isLost = () => false
+  untilShards(cluster, 2)
+  t.equal(valuesAt(other), 'a=left k=right')
+})
+
+t.test('it does so once it has heard nothing of that shard for long', async t => {
+  const { cluster, other, third } = mergeWithSplitMajority()
+  cluster.isLost = (parcel, to) => (to === other.id && isOf(parcel, 2)) || entriesTo(third.id, 1)(parcel, to)
+  cluster.until(() => startsAt(other).length === 2)
+  cluster.isLost = () => false
+  untilShards(cluster, 2)
+  t.equal(valuesAt(other), 'a=left k=right')
+})
+
+t.test('a replica without a state does not help to commit a write', async t => {
+  const { cluster, leader, other, third } = ledByFirst()
+  reply(cluster.ask(leader, put('a', 'old')))
+  cluster.run(200)
+  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  for (const [key, row] of other.rows)
+    if (row.key[0] === 'C'.charCodeAt(0)) other.rows.set(key, { ...row, value: utf8('damaged') })
+  other.kill()
+  other.restart()
+  cluster.until(() => {
+    other.request(get(pointRange(utf8('a')), true))
+    return replica(other, 1)?.raft?.lost === true
+  })
+  third.kill()
+  const write = leader.request(put('a', 'new'))
+  cluster.run(2_000)
+  t.notOk(leader.results.has(write), 'only the leader could apply it')
+  cluster.isLost = () => false
+  cluster.until(() => leader.results.has(write))
+  t.match(pairs(cluster.ask(other, get(pointRange(utf8('a'))))), ['a=new@'])
+})
