@@ -14,6 +14,7 @@ import type { ListResult, ListTxn } from '../check/listAppend.js'
 import type { KvRequest, KvResult } from '../check/models/kv.js'
 import { Random } from '../determinism/random.js'
 import { MILLISECOND, Schedule, type Micros } from '../determinism/schedule.js'
+import { keepsCopies } from '../invariants/copies.js'
 import { Network } from '../network/network.js'
 import type { Station } from '../network/partition.js'
 import { Addresses, urlOf } from '../node/addresses.js'
@@ -102,6 +103,7 @@ export class Cluster {
       shards: plan.bootstrap.shards,
       oneOrder: plan.swarm.cluster.oracle,
       oracle: plan.bootstrap.oracle === true,
+      keepsCopies: keepsCopies(plan.swarm),
       drift: plan.swarm.faults.clock.driftMax,
       retention: retentionOf(plan.swarm),
       now,

@@ -25,6 +25,7 @@ import { Access } from '../invariants/access.js'
 import { AutoCompactions } from '../invariants/autoCompactions.js'
 import { Backpressure } from '../invariants/backpressure.js'
 import { checkClaims } from '../invariants/claims.js'
+import { Copies } from '../invariants/copies.js'
 import { Failure } from '../invariants/failure.js'
 import { InvariantSet } from '../invariants/invariantSet.js'
 import { AgedReads } from '../invariants/agedReads.js'
@@ -108,6 +109,7 @@ export class Observer {
   /** A process continues after a stall. */
   readonly resumed = checkStall
   readonly #backpressure = new Backpressure()
+  readonly #copies: Copies | null
   readonly #now: () => Micros
   readonly #founded: ReadonlySet<GroupId>
   /** For each node whose rows were damaged, the replicas it has started since. A split may bring one back only in a later life. */
@@ -120,6 +122,8 @@ export class Observer {
     readonly oneOrder: boolean
     /** From the start revisions come from the oracle. */
     readonly oracle: boolean
+    /** No fault takes a copy of the data away. */
+    readonly keepsCopies: boolean
     readonly drift: number
     readonly retention: Micros | null
     readonly now: () => Micros
@@ -129,6 +133,7 @@ export class Observer {
     this.leases = new LeaseIntervals({ drift: options.drift })
     this.agedReads = new AgedReads({ drift: options.drift })
     this.compactions = new AutoCompactions(options.retention)
+    this.#copies = options.keepsCopies ? new Copies() : null
     this.#now = options.now
     this.#founded = new Set(shards.map(({ group }) => group))
     this.truths = new Truths(shards, { oneOrder, oracle })
@@ -224,6 +229,7 @@ export class Observer {
   afterTurn(view: NodeView, state: NodeState, orders: Orders): void {
     this.#backpressure.node(state)
     if (orders.fetch.length > 0 || orders.store !== null) checkClaims(state)
+    this.#copies?.look(view.found.station, state)
     if (view.map !== state.shards) this.maps.routed((view.map = state.shards))
     for (const group of state.groups.values()) {
       const replica = this.#replica(view, group)

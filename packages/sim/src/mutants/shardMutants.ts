@@ -66,7 +66,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     ],
     profile: 'shards',
     draw: 7,
-    seeds: [2],
+    seeds: [1],
     breaks: 'I31',
   },
   {
@@ -305,7 +305,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [1],
+    seeds: [7],
     test: 'machine/dist/test/sharedHistory.test.js',
     breaks: 'I62',
   },
@@ -364,7 +364,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'mapChanged: false',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [7],
+    seeds: [20],
     test: 'node/dist/test/joiningAgain.test.js',
   },
   {
@@ -437,7 +437,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [22],
+    seeds: [28],
     breaks: 'I64',
   },
   {

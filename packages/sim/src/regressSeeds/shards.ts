@@ -443,4 +443,36 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'an empty voter of a right half retired when a move began, and the shard lost its majority',
   },
+  {
+    seed: 338,
+    profile: 'lastingLoss',
+    draw: 14,
+    found: 'a replica cleared the second copy of a right half for a snapshot of the left one',
+  },
+  {
+    seed: 16001,
+    profile: 'lastingLoss',
+    draw: 14,
+    found: 'a merge was committed by a member without the frozen shard, which left a single copy',
+  },
+  {
+    seed: 130,
+    profile: 'lastingLoss',
+    draw: 14,
+    found:
+      'a snapshot from before a merge never fitted the map, and its sender needed it to commit the merge',
+  },
+  {
+    seed: 191,
+    profile: 'lastingLoss',
+    draw: 14,
+    found:
+      'a replica without a state helped to commit the first entry of a term, and the third was left behind',
+  },
+  {
+    seed: 20009,
+    profile: 'lastCopies',
+    draw: 14,
+    found: 'a member that the frozen shard had let go never helped to commit the merge',
+  },
 ]
