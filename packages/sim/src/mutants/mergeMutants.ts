@@ -16,8 +16,9 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/apply/shardApply.js',
     text: 'needsRevision(command) && isFrozen(machine))',
     replacement: 'false)',
-    profile: 'merges',
-    seeds: [10],
+    profile: 'quickMerges',
+    draw: 14,
+    seeds: [9],
   },
   {
     id: 'M69',

@@ -395,9 +395,9 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/members/membershipDuty.js',
     text: '!isRightHalfWaiting(state, group)',
     replacement: 'true',
-    profile: 'pairMerges',
-    draw: 13,
-    seeds: [76],
+    profile: 'halfJoined',
+    draw: 14,
+    seeds: [42],
   },
   {
     id: 'M90',
