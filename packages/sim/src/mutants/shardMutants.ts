@@ -214,7 +214,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'shards',
     draw: 7,
-    seeds: [28],
+    seeds: [42],
     breaks: 'I41',
   },
   {
