@@ -1,12 +1,14 @@
 import t from 'tap'
-import { groupId, isAbsorb, pointRange, utf8 } from '@kvorum/model'
+import { groupId, isAbsorb, LEVEL, nodeId, pointRange, utf8 } from '@kvorum/model'
+import { joinAnswer } from '@kvorum/node'
+import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
 import type { Group } from '#src/state/state.js'
 import type { Parcel } from '#src/state/types.js'
 import { entriesTo } from './heldBack.js'
 import { merge, split, startsAt, untilShards, valuesAt } from './merges.js'
-import type { MiniNode } from './miniCluster.js'
+import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { get, pairs, put, reply } from './requests.js'
-import { ledByFirst, type Led } from './threeShards.js'
+import { leadWith, ledByFirst, threeShards, type Led } from './threeShards.js'
 
 /** One member is lost for good at the worst moment, and the other two still have everything. */
 
@@ -71,6 +73,64 @@ t.test('the left half gives its log up when the disk is low', async t => {
   t.ok(raft!.base.index > before + 30)
 })
 
+function order(node: MiniNode, command: MetaCommand): void {
+  reply(node.cluster.ask(node, { kind: 'meta', command: encodeMetaCommand(command) }))
+}
+
+function addMember(leader: MiniNode): MiniNode {
+  const { cluster, state } = leader
+  const node = nodeId(BigInt(cluster.nodes.length + 1))
+  const peerUrls = [`http://n${node}`]
+  order(leader, { kind: 'addMember', node, peerUrls, learner: false, strict: false })
+  return cluster.join(joinAnswer(state, { peerUrls, incarnation: NO_INCARNATION, level: LEVEL }))
+}
+
+/** As above, with a single shard before. The right half has a leader, but its snapshot for the other member is slow. */
+function splitWithSlowSnapshot(options: MiniOptions): Led {
+  const cluster = new MiniCluster({ oracle: true, ...SHORT_LOG, ...options })
+  const [leader, other, third] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  const led = { cluster, leader, other, third }
+  cluster.until(() => cluster.leaderOf(0) === leader && cluster.leaderOf(1) === leader)
+  const isSplit = (): boolean => leader.state.groups.has(groupId(2))
+  cluster.isLost = (parcel, to) => isOf(parcel, 1) && (to === other.id || (to === third.id && isSplit()))
+  writeMany(led, 'e')
+  order(leader, { kind: 'splitShard', at: utf8('d'), group: null })
+  cluster.until(isSplit)
+  cluster.isLost = (parcel, to) => isRightSnapshot(parcel) || (to === third.id && isOf(parcel, 1))
+  cluster.until(() => cluster.leaderOf(2) === leader && replica(other, 1).machine.shard?.epoch === 2)
+  writeMany(led, 'a')
+  return led
+}
+
+const isRightSnapshot = (parcel: Parcel): boolean => parcel.kind === 'snapshotPull' && isOf(parcel, 2)
+
+t.test('the left half does not move away from the second copy of the right half', async t => {
+  const { cluster, leader, other } = splitWithSlowSnapshot({ nodes: 4, replicas: 3 })
+  const [before, nodes] = [[1n, 2n, 3n].map(nodeId), [1n, 2n, 4n].map(nodeId)]
+  order(leader, { kind: 'placeShard', group: groupId(1), before, nodes, override: false })
+  cluster.run(3_000)
+  leader.kill()
+  cluster.isLost = () => false
+  cluster.run(5_000)
+  t.equal(valuesAt(other), 'a=29 e=29')
+  leader.restart()
+  cluster.until(() => replica(other, 1).raft!.config.replicas.every(({ node }) => nodes.includes(node)))
+})
+
+t.test('a new member, whose log begins after the split, does not lead the left half too early', async t => {
+  const { cluster, leader, other } = splitWithSlowSnapshot({})
+  const newcomer = addMember(leader)
+  cluster.run(3_000)
+  cluster.ask(leader, { kind: 'moveLeader', group: groupId(1), to: newcomer.id })
+  cluster.isLost = isRightSnapshot
+  cluster.run(1_000)
+  leader.kill()
+  cluster.isLost = () => false
+  cluster.run(5_000)
+  t.equal(valuesAt(other), 'a=29 e=29')
+  leadWith(newcomer, 1)
+})
+
 t.test('a shard is not merged away while its log is needed for a split', async t => {
   const { cluster, leader, other } = ledByFirst(SHORT_LOG)
   cluster.isLost = parcel => isOf(parcel, 4)
@@ -115,19 +175,38 @@ t.test('it does so once it has heard nothing of that shard for long', async t =>
   t.equal(valuesAt(other), 'a=left k=right')
 })
 
+t.test('a merge waits for a new member that votes in the left shard and lacks the right one', async t => {
+  const cluster = threeShards({ nodes: 1 })
+  const leader = cluster.nodes[0]!
+  cluster.isLost = isRightSnapshot
+  addMember(leader)
+  cluster.until(() => replica(leader, 1).raft!.config.voters.length === 2)
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.run(1_000)
+  t.ok(cluster.ask(leader, put('a', 'left')).ok, 'both shards take writes meanwhile')
+  t.ok(cluster.ask(leader, put('k', 'right')).ok)
+  cluster.isLost = () => false
+  untilShards(cluster, 2)
+  t.equal(valuesAt(leader), 'a=left k=right')
+})
+
+function loseState(node: MiniNode): void {
+  for (const [key, row] of node.rows)
+    if (row.key[0] === 'C'.charCodeAt(0)) node.rows.set(key, { ...row, value: utf8('damaged') })
+  node.kill()
+  node.restart()
+  node.cluster.until(() => {
+    node.request(get(pointRange(utf8('a')), true))
+    return replica(node, 1)?.raft?.lost === true
+  })
+}
+
 t.test('a replica without a state does not help to commit a write', async t => {
   const { cluster, leader, other, third } = ledByFirst()
   reply(cluster.ask(leader, put('a', 'old')))
   cluster.run(200)
   cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
-  for (const [key, row] of other.rows)
-    if (row.key[0] === 'C'.charCodeAt(0)) other.rows.set(key, { ...row, value: utf8('damaged') })
-  other.kill()
-  other.restart()
-  cluster.until(() => {
-    other.request(get(pointRange(utf8('a')), true))
-    return replica(other, 1)?.raft?.lost === true
-  })
+  loseState(other)
   third.kill()
   const write = leader.request(put('a', 'new'))
   cluster.run(2_000)
@@ -135,4 +214,27 @@ t.test('a replica without a state does not help to commit a write', async t => {
   cluster.isLost = () => false
   cluster.until(() => leader.results.has(write))
   t.match(pairs(cluster.ask(other, get(pointRange(utf8('a'))))), ['a=new@'])
+})
+
+t.test('a leader keeps its log while it commits with a replica that has no state', async t => {
+  const led = ledByFirst({ limits: { snapshotEntries: 1, catchUpEntries: 0, flushAfterMs: 5 } })
+  const { cluster, leader, other, third } = led
+  reply(cluster.ask(leader, put('a', 'old')))
+  cluster.run(200)
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.message.kind === 'snapshot'
+  loseState(other)
+  third.kill()
+  leader.kill()
+  leader.restart()
+  // The replica without a state gives in, and takes the first entry of the new term.
+  const { lastIndex } = replica(third, 1).raft!
+  cluster.until(() => (replica(leader, 1)?.machine.applied ?? 0) > lastIndex, 30_000)
+  cluster.run(200)
+  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  third.restart()
+  cluster.run(2_000)
+  leader.kill()
+  cluster.isLost = () => false
+  cluster.run(5_000)
+  t.equal(valuesAt(other), 'a=old')
 })

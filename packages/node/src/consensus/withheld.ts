@@ -56,7 +56,7 @@ function countTaken(turn: Turn, group: Group, { entries, commit, term }: Append)
   const raft = group.raft!
   dropPastMerges(group)
   const holdsUp = (merge: LoggedMerge): boolean =>
-    !canAbsorb(turn.state, group, merge) && !isShutOut(turn, group, merge, term)
+    !canAbsorb(turn.state, group, merge) && (merge.index <= commit || !isShutOut(turn, group, merge, term))
   let waits = raft.lost || group.withheld.merges.some(holdsUp)
   for (const [at, entry] of entries.entries()) {
     const merge = absorbs(entry) ? mergeOf(entry) : null
@@ -83,7 +83,7 @@ function isStuck({ state, now }: Turn, group: Group, term: Term): boolean {
 
 /**
  * Nobody will bring the frozen shard here: it has let this member go before the left one did, or has lost its majority to the
- * merge. Waiting would stop the left shard for good.
+ * merge. Waiting would stop the left shard for good. Not so if the merge is committed: then a snapshot will come.
  */
 function isShutOut(turn: Turn, left: Group, { command }: LoggedMerge, term: Term): boolean {
   if (!isStuck(turn, left, term)) return false

@@ -1,15 +1,6 @@
 import { META_GROUP, type Millis, type NodeId, type Term } from '@kvorum/model'
-import { SPLIT_BASE } from '@kvorum/machine'
-import {
-  descriptorOf,
-  isTaken,
-  operationOn,
-  placedShard,
-  shardOf,
-  type MetaCommand,
-  type MetaState,
-} from '@kvorum/placement'
-import { isReadyToVote, proposeConfig } from '@kvorum/raft'
+import { isTaken, operationOn, placedShard, type MetaCommand, type MetaState } from '@kvorum/placement'
+import { isReadyToVote, proposeConfig, type ConfigChange } from '@kvorum/raft'
 import { openCall } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
 import { makeWay } from '../consensus/consensus.js'
@@ -17,7 +8,7 @@ import { routeCall } from '../requests/dispatch.js'
 import { isMissingForGood } from '../shards/balanceView.js'
 import { inOracleMode, leads, levelInUse, metaOf, nodeOfReplica } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
-import { isNeededElsewhere } from './counted.js'
+import { isNeededElsewhere, isRemoved } from './counted.js'
 import { isAsWanted, nextChange } from './membershipPlan.js'
 
 /**
@@ -39,7 +30,7 @@ export function driveMembership(turn: Turn, group: Group): void {
     return isReadyToVote(raft, progress)
   }
   const mayGo = (id: Parameters<typeof isReadyToVote>[1]['id']): boolean => {
-    if (group.id !== META_GROUP) return id === raft.id || !isRightHalfWaiting(state, group)
+    if (group.id !== META_GROUP) return true
     const node = nodeOfReplica(group, id)
     return node === null || !isNeededElsewhere(state, node)
   }
@@ -49,6 +40,7 @@ export function driveMembership(turn: Turn, group: Group): void {
     return
   }
   if (raft.transfer !== null || mayHaveSplitAhead(group) || !knowsEnough(turn, group)) return
+  if (waitsForRightHalf(turn, group, change)) return
   if (change.remove.includes(raft.id) && mayMerge(state, group)) {
     makeWay(turn, group)
     return
@@ -75,14 +67,18 @@ const mayHaveSplitAhead = ({ raft, machine, stamping: { splits } }: Group): bool
   machine.applied < (splits.term === raft!.term ? splits.last : raft!.termStart)
 
 /**
- * Whether the next shard has yet to elect its first leader, as far as its replica here knows. It may need the vote of a member that
- * first needs a snapshot of this shard, and one that has left gets none.
+ * Until a majority has the right half of a split, its second copy may be in a replica of this shard that has not applied the split.
+ * That replica must not go, and nobody may come to lead whose log is too short for it. One that is behind must stay too: the right half may
+ * need its vote, and it needs a snapshot of this shard first.
  */
-function isRightHalfWaiting({ shards, groups }: NodeState, left: Group): boolean {
-  const end = descriptorOf(shards, left.id)?.range.end ?? null
-  const right = end === null ? undefined : groups.get(shardOf(shards, end).group)
-  if (right === undefined || right.quarantined !== null) return false
-  return (right.raft?.commit ?? 0) <= SPLIT_BASE.index && (right.raft?.leader ?? 0) === 0
+function waitsForRightHalf(turn: Turn, left: Group, { promote, remove }: ConfigChange): boolean {
+  if (!left.awaitsRightHalf || promote.length + remove.length === 0) return false
+  if (!isRemoved(turn.state)) return true
+  // The right half may have let this member go without a word, so another has to decide.
+  const stays = (node: NodeId | null): boolean => node !== null && !turn.state.roster.removed.includes(node)
+  if (!left.raft!.config.voters.some(id => stays(nodeOfReplica(left, id)))) return false
+  makeWay(turn, left, stays)
+  return true
 }
 
 /**

@@ -332,6 +332,7 @@ function installed(turn: Turn, group: Group, meta: SnapshotMeta): void {
   group.installing = null
   group.quarantined = null
   group.awaitsRightHalf = machine.kind === 'shard'
+  group.withheld.since = null
   machine.installing = false
   machine.config ??= { index: meta.index, value: meta.config }
   group.durableApplied = machine.applied

@@ -5,11 +5,12 @@ import {
   type GroupId,
   type MergeCommand,
   type Millis,
+  type ReplicaId,
   type Term,
 } from '@kvorum/model'
 import { isHome, type Machine } from '@kvorum/machine'
 import { encodeMetaCommand, freeze, mayAbsorb, type Merge } from '@kvorum/placement'
-import { termAt } from '@kvorum/raft'
+import { hasQuorum, termAt, type Raft } from '@kvorum/raft'
 import { openCall, type Call } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
 import { makeWay } from '../consensus/consensus.js'
@@ -77,6 +78,7 @@ function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Gro
   }
   // A leader that is leaving the shard could take the only merged copy with it.
   if (!left.raft!.config.voters.includes(left.replica)) return
+  if (!isSharedMajority(turn, left.raft!, right.raft)) return
   const { compactRevision: compacted, reclaimed } = left.machine.shard!
   if (compacted < metaOf(state)!.compacted || reclaimed !== compacted) return
   if (!isFrozen(right.machine) && elapsed % (TRIES_FOR + RESTS_FOR) > TRIES_FOR) return
@@ -87,6 +89,16 @@ function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Gro
     const frozenBy = { index: right.raft.commit, term: termAt(right.raft, right.raft.commit)! }
     duty.call = proposeOwn(turn, left, null, { kind: 'absorb', right: right.id, epoch, frozenBy })
   } else send(turn, duty, right.id, { kind: 'freeze', compacted })
+}
+
+/**
+ * Only members that get the frozen shard can help to commit `absorb`. While the two shards change their members, each at its own
+ * pace, there may be too few of those.
+ */
+function isSharedMajority({ state, now }: Turn, left: Raft, right: Raft): boolean {
+  const isHeard = (id: ReplicaId): boolean =>
+    id === left.id || (left.progress.get(id)?.heardAt ?? -Infinity) > now - state.options.electionTimeoutMs
+  return hasQuorum(left.config, { has: id => right.config.voters.includes(id) && isHeard(id) })
 }
 
 /** Its log ends with the merge, and a member may still need that to apply a split. */

@@ -1,11 +1,10 @@
-import { LIMITS, type GroupId, type Index, type Millis, type StoreWrite } from '@kvorum/model'
+import { type GroupId, type Index, type Millis, type StoreWrite } from '@kvorum/model'
 import { overlayBytes, overlayDrop, overlayFreeze } from '@kvorum/machine'
-import { purgeLog } from '@kvorum/raft'
 import { isCrowded } from '../consensus/beatOutbox.js'
 import { isIdle } from '../state/idle.js'
 import { takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import { holdForFoundings } from './foundings.js'
-import { bytesUpTo, countPurged, purgeableByBytes } from './logBytes.js'
+import { purge, wantsPurge } from './purge.js'
 import { oldestHold } from './tasks.js'
 
 /**
@@ -194,54 +193,6 @@ function oldestScan({ groups, overlay, options }: NodeState): number {
   return oldest
 }
 
-/** Enough could be purged after a sync to be worth one. */
-function wantsPurge(turn: Turn, group: Group): boolean {
-  const { snapshotEntries, snapshotBytes } = turn.state.options.limits
-  const { raft, machine, logBytes } = group
-  if (raft === null || machine.installing || group.quarantined !== null) return false
-  const to = purgeableUpTo(turn, group, machine.applied)
-  if (to <= raft.base.index) return false
-  return (
-    to - raft.base.index >= snapshotEntries ||
-    bytesUpTo(logBytes, to) - bytesUpTo(logBytes, raft.base.index) >= snapshotBytes
-  )
-}
-
 /** Its log is purged when that batch is stored. Until then it looks too long in every turn, and each would ask for another sync. */
 const awaitsSync = ({ out, queue }: Flushing, { id }: Group): boolean =>
   [out, ...queue].some(batch => batch !== null && batch.sync && batch.applied.has(id))
-
-/** Lets the log forget what the store holds durably, but for a tail that slow followers may still want. */
-function purge(turn: Turn, group: Group): void {
-  const { raft } = group
-  if (raft === null || group.quarantined !== null) return
-  const to = purgeableUpTo(turn, group, Math.min(group.durableApplied, raft.applied))
-  if (to <= raft.base.index) return
-  purgeLog(raft, to)
-  countPurged(group.logBytes, to)
-  turn.touched.add(group)
-}
-
-/** The tail that stays is bounded twice, by entries and by bytes; of what is not in the store all stays. */
-function purgeableUpTo(turn: Turn, group: Group, held: Index): Index {
-  const { catchUpEntries, catchUpBytes } = turn.state.options.limits
-  const tail = Math.max(held - catchUpEntries, purgeableByBytes(group.logBytes, catchUpBytes))
-  return Math.min(held, Math.max(tail, group.logBytes.cutAt), purgeableForSnapshots(turn.state, group))
-}
-
-/**
- * A follower goes on from the index of its snapshot, so the entries behind that stay while it is sent. All stay while a follower
- * must not need a snapshot. Both only as long as the disk has room.
- */
-export function purgeableForSnapshots({ streams, diskRoom, options }: NodeState, group: Group): Index {
-  if (diskRoom.room !== 'enough') return Infinity
-  if (group.awaitsRightHalf) return 0
-  if (streams.size === 0) return Infinity
-  let oldest = Infinity
-  for (const { group: sent, source } of streams.values())
-    if (sent === group && source !== null) oldest = Math.min(oldest, source.meta.index)
-  return Math.max(
-    oldest,
-    purgeableByBytes(group.logBytes, LIMITS.heldLogFactor * options.limits.catchUpBytes),
-  )
-}

@@ -1,7 +1,7 @@
 import type { Index, Millis } from '@kvorum/model'
 import type { Group, NodeState, Turn } from '../state/state.js'
-import { purgeableForSnapshots } from './flush.js'
 import { estimateBytes } from './logBytes.js'
+import { purgeableForSnapshots } from './purge.js'
 
 /**
  * Every replica keeps a tail of applied entries for slow followers. With many shards these tails would add up to gigabytes, on disk

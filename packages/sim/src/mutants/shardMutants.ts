@@ -393,7 +393,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     id: 'M89',
     title: 'a replica goes before the right half of a split has had its vote',
     file: 'node/dist/members/membershipDuty.js',
-    text: '!isRightHalfWaiting(state, group)',
+    text: '!left.awaitsRightHalf',
     replacement: 'true',
     profile: 'halfJoined',
     draw: 14,
