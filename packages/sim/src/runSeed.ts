@@ -30,6 +30,7 @@ import { MembersOperator } from './operators/membersOperator.js'
 import { Mover } from './operators/mover.js'
 import { Nemesis } from './operators/nemesis.js'
 import { replaceDamaged } from './operators/replacement.js'
+import { ShiftChange } from './operators/shiftChange.js'
 import { Splitter } from './operators/splitter.js'
 import { Upgrader, usesNext } from './operators/upgrader.js'
 import { planRun, type PlanOptions, type Strike } from './plan/plan.js'
@@ -105,6 +106,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const handover = new Handover(cluster, splitter)
   const mover = new Mover(cluster)
   const leaderMover = new LeaderMover(cluster)
+  const shiftChange = new ShiftChange(cluster)
   const upgrader = new Upgrader(cluster)
   const service = new Service(cluster)
   const bursts = new LeaseBursts(cluster)
@@ -120,6 +122,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   merger.start()
   mover.start()
   leaderMover.start()
+  shiftChange.start()
   upgrader.start()
   service.start()
   bursts.start()
@@ -131,6 +134,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   merger.stop()
   mover.stop()
   leaderMover.stop()
+  shiftChange.stop()
   service.stop()
   bursts.stop()
   nemesis.heal()

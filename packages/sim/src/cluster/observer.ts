@@ -122,7 +122,7 @@ export class Observer {
     readonly oneOrder: boolean
     /** From the start revisions come from the oracle. */
     readonly oracle: boolean
-    /** No fault takes a copy of the data away. */
+    /** No fault damages a copy of the data. */
     readonly keepsCopies: boolean
     readonly drift: number
     readonly retention: Micros | null
@@ -156,6 +156,12 @@ export class Observer {
   /** A removed member stops for good. */
   dismissed(member: NodeId): void {
     this.truths.dismissed(member, this.invariants.ledger)
+    this.#copies?.dismissed(member)
+  }
+
+  /** A member's disks were replaced by empty ones. */
+  wiped(member: NodeId): void {
+    this.#copies?.wiped(member)
   }
 
   /** Groups come while a node runs, too: by splits, and by the map. */
@@ -229,7 +235,7 @@ export class Observer {
   afterTurn(view: NodeView, state: NodeState, orders: Orders): void {
     this.#backpressure.node(state)
     if (orders.fetch.length > 0 || orders.store !== null) checkClaims(state)
-    this.#copies?.look(view.found.station, state)
+    this.#copies?.look(state)
     if (view.map !== state.shards) this.maps.routed((view.map = state.shards))
     for (const group of state.groups.values()) {
       const replica = this.#replica(view, group)
@@ -371,7 +377,9 @@ export class Observer {
       ? Math.min(record.storeDurable, Math.max(raft.applied, before.snapshot))
       : record.storeDurable
     const now = positionsOf(raft, durable)
-    replica.refills = raft.lost || (replica.refills && now.applied < before.applied)
+    // The state that it lost may have been in the middle of a batch.
+    const reached = Math.max(before.applied, record.storeDurable)
+    replica.refills = raft.lost || (replica.refills && now.applied < reached)
     // It may have installed a snapshot and lost it again in one turn.
     const snapshot = Math.max(before.snapshot, Math.min(now.snapshot, now.purged))
     const positions = replica.refills

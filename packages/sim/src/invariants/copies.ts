@@ -1,43 +1,60 @@
-import { fromUtf8, rangeContains, type GroupId, type KeyRange } from '@kvorum/model'
+import { fromUtf8, rangeContains, type KeyRange, type NodeId } from '@kvorum/model'
 import type { NodeState } from '@kvorum/node'
-import type { Station } from '../network/partition.js'
 import type { SwarmOptions } from '../plan/swarm.js'
 import { check } from './violation.js'
 
 interface Copy {
-  readonly group: GroupId
   readonly range: KeyRange
+  /** Of its shard, as far as this replica knows. */
   readonly voters: number
 }
 
+interface Holder {
+  readonly name: string
+  readonly copies: readonly Copy[]
+}
+
 /**
- * I68: no replica gives up its rows for a snapshot or a merge while they are the second copy of a key. A node that is down, or
- * still loading, counts with what it had before.
+ * I68: no replica gives up its rows while they are the second copy of a key, unless the shard has a single voter. It may do so for a
+ * snapshot, a merge or a move, or because its member was removed. A node that is down, or still loading, counts with what it had before.
  */
 export class Copies {
-  readonly #held = new Map<Station, readonly Copy[]>()
+  readonly #holders = new Map<NodeId, Holder>()
+  /** These still count: the others could not know that what they had been promised is gone. */
+  readonly #wiped: Copy[] = []
 
-  look(station: Station, state: NodeState): void {
-    const now = copiesOf(state)
-    if (now === null) return
-    const before = this.#held.get(station) ?? []
-    this.#held.set(station, now)
-    for (const { group, range, voters } of before) {
-      if (now.some(copy => copy.range === range)) continue
-      // An operator may move a shard to fewer members.
-      const isMoved = (state.replicas.retired.get(group)?.group ?? null) !== null
-      if (voters >= 3 && !isMoved) this.#checkGivenUp(state, range, now)
-    }
+  look(state: NodeState): void {
+    const copies = copiesOf(state)
+    if (copies !== null) this.#change(state.options.self, { name: state.options.name, copies })
   }
 
-  #checkGivenUp({ options }: NodeState, range: KeyRange, kept: readonly Copy[]): void {
-    const held = [...this.#held.values()]
+  /** A removed member has stopped. If it is started again, it is of no use to anybody. */
+  dismissed(member: NodeId): void {
+    const holder = this.#holders.get(member)
+    if (holder !== undefined) this.#change(member, { name: holder.name, copies: [] })
+  }
+
+  wiped(member: NodeId): void {
+    this.#wiped.push(...(this.#holders.get(member)?.copies ?? []))
+    this.#holders.delete(member)
+  }
+
+  #change(member: NodeId, holder: Holder): void {
+    const before = this.#holders.get(member)?.copies ?? []
+    this.#holders.set(member, holder)
+    for (const copy of before)
+      if (!holder.copies.some(({ range }) => range === copy.range)) this.#checkGivenUp(holder, copy)
+  }
+
+  #checkGivenUp({ name, copies: kept }: Holder, { range, voters }: Copy): void {
+    const all = [...this.#wiped, ...[...this.#holders.values()].flatMap(({ copies }) => copies)]
     // The number of copies changes only at these keys.
-    const bounds = held.flat().flatMap(copy => [copy.range.start, copy.range.end ?? range.start])
+    const bounds = all.flatMap(copy => [copy.range.start, copy.range.end ?? range.start])
     for (const key of [range.start, ...bounds]) {
-      if (!rangeContains(range, key) || holds(kept, key)) continue
-      const copies = held.filter(each => holds(each, key)).length
-      check(copies >= 2, 'I68', () => ({ member: options.name, key: fromUtf8(key), copies }))
+      if (!rangeContains(range, key) || withKey(kept, key).length > 0) continue
+      const left = withKey(all, key)
+      const needed = Math.min(2, voters, ...left.map(copy => copy.voters))
+      check(left.length >= needed, 'I68', () => ({ member: name, key: fromUtf8(key), copies: left.length }))
     }
   }
 }
@@ -46,20 +63,17 @@ export class Copies {
 function copiesOf({ groups, dormant }: NodeState): Copy[] | null {
   if (dormant.search === 'running') return null
   const copies: Copy[] = []
-  for (const { id, range, machine, raft } of groups.values()) {
+  for (const { range, machine, raft } of groups.values()) {
     if (range === null || machine.installing) continue
     if (machine.shard === null) return null
-    copies.push({ group: id, range: machine.shard.range, voters: raft?.config.voters.length ?? 0 })
+    copies.push({ range: machine.shard.range, voters: raft?.config.voters.length ?? 0 })
   }
   return copies
 }
 
-const holds = (copies: readonly Copy[], key: Uint8Array): boolean =>
-  copies.some(({ range }) => rangeContains(range, key))
+const withKey = (copies: readonly Copy[], key: Uint8Array): Copy[] =>
+  copies.filter(({ range }) => rangeContains(range, key))
 
-/** Whether shards begin with three replicas or more, and no fault takes a copy away. */
-export function keepsCopies({ cluster, faults: { disk, wipe, membership } }: SwarmOptions): boolean {
-  const isDamaged = disk.bitRotChance > 0 || (disk.sectorChance ?? 0) > 0 || disk.rowRotChance > 0
-  const replicas = cluster.replicas > 0 ? cluster.replicas : cluster.nodes
-  return replicas >= 3 && !isDamaged && wipe.every === 0 && membership.every === 0
-}
+/** Whether no fault damages a copy. */
+export const keepsCopies = ({ faults: { disk } }: SwarmOptions): boolean =>
+  disk.bitRotChance === 0 && (disk.sectorChance ?? 0) === 0 && disk.rowRotChance === 0

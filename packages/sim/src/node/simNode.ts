@@ -242,6 +242,7 @@ export class SimNode {
     this.disk = new MemoryDisk()
     this.engine = new MemoryEngine()
     this.#recoveries.wiped()
+    this.world.observer.wiped(this.id)
     this.wiped = true
   }
 

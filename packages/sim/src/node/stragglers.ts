@@ -1,4 +1,5 @@
 import { decodeShardCommand, type NodeId } from '@kvorum/model'
+import { SPLIT_BASE } from '@kvorum/machine'
 import type { Parcel } from '@kvorum/node'
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND, type Micros, type Schedule } from '../determinism/schedule.js'
@@ -37,19 +38,20 @@ export class Stragglers {
     return parcels.filter(parcel => {
       const topic = topicOf(parcel)
       const isAffected = topic !== null && this.#faults.kinds.includes(topic.kind)
-      const held = isAffected ? this.#spellOf(topic.name).held : null
+      const held = isAffected ? this.#spellOf(topic).held : null
       held?.push({ from, parcel })
       return held === null
     })
   }
 
-  #spellOf(topic: string): Spell {
+  #spellOf({ name: topic, isOfNewShard = false }: Topic): Spell {
     const { now } = this.#schedule
     const last = this.#spells.get(topic)
     if (last !== undefined && now < last.until) return last
     const isBusy = last !== undefined && now < last.until + SECOND / 2
-    const { busyChance, rareChance, lastsMax } = this.#faults
-    const holds = this.#random.chance(isBusy ? busyChance : rareChance)
+    const { busyChance, rareChance, newShardChance, lastsMax } = this.#faults
+    const usual = isBusy ? busyChance : rareChance
+    const holds = this.#random.chance(isOfNewShard ? (newShardChance ?? usual) : usual)
     const spell = { until: now + this.#random.int(20 * MILLISECOND, lastsMax), held: holds ? [] : null }
     this.#spells.set(topic, spell)
     if (holds) this.#schedule.at(spell.until, 'stragglers', () => this.#release(spell))
@@ -67,6 +69,8 @@ const isGreeting = (parcel: Parcel): boolean =>
 interface Topic {
   readonly kind: StragglerKind
   readonly name: string
+  /** A snapshot of the right half of a split, which has not committed anything yet. */
+  readonly isOfNewShard?: boolean
 }
 
 /** Null: it is never delayed. */
@@ -74,10 +78,11 @@ function topicOf(parcel: Parcel): Topic | null {
   if (parcel.kind === 'snapshotChunk') return { kind: 'chunks', name: `chunk ${parcel.done}` }
   if (parcel.kind === 'reply') return { kind: 'replies', name: 'reply' }
   if (parcel.kind === 'raft') {
-    const { kind } = parcel.message
-    const name = `${kind} ${parcel.group}`
-    if (kind === 'append') return { kind: 'appends', name }
-    return kind === 'snapshot' ? { kind: 'snapshots', name } : null
+    const { message } = parcel
+    const name = `${message.kind} ${parcel.group}`
+    if (message.kind === 'append') return { kind: 'appends', name }
+    if (message.kind !== 'snapshot') return null
+    return { kind: 'snapshots', name, isOfNewShard: message.index === SPLIT_BASE.index }
   }
   if (parcel.kind !== 'request') return null
   const { request, group } = parcel

@@ -4,7 +4,7 @@ import type { Observer } from '../cluster/observer.js'
 /** Who is told what nodes do. An observer judges it, too. */
 export type Witness = Pick<
   Observer,
-  'begin' | 'ended' | 'persisted' | 'afterTurn' | 'storeSynced' | 'mark' | 'resumed' | 'dismissed'
+  'begin' | 'ended' | 'persisted' | 'afterTurn' | 'storeSynced' | 'mark' | 'resumed' | 'dismissed' | 'wiped'
 > & {
   readonly invariants: Pick<Observer['invariants'], 'observe'>
   readonly members: { isRemoved(node: NodeId): boolean }
@@ -29,4 +29,5 @@ export const NO_WITNESS: Witness = {
   members: { isRemoved: () => false },
   truths: { ever: [] },
   dismissed: nothing,
+  wiped: nothing,
 }

@@ -2,6 +2,7 @@ import { META_GROUP, type GroupId } from '@kvorum/model'
 import type { Cluster } from '../cluster/cluster.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import type { SimNode } from '../node/simNode.js'
+import { watchRanges } from './rangeChanges.js'
 
 const WAITS_FOR_CHANGE = 5 * SECOND
 
@@ -22,11 +23,9 @@ export function loseMember(cluster: Cluster): SimNode | null {
   return lost
 }
 
-/** Returns the left shard, as soon as one replica has applied the change. */
-function awaitSplitOrMerge({ observer: { truths }, schedule }: Cluster): GroupId | undefined {
-  const before = truths.shards.map(truth => ({ truth, range: truth.range }))
-  const changed = (): GroupId | undefined =>
-    before.find(({ truth, range }) => truth.range !== range && !truth.isAbsorbed)?.truth.group
+function awaitSplitOrMerge(cluster: Cluster): GroupId | undefined {
+  const { schedule } = cluster
+  const changed = watchRanges(cluster)
   schedule.runWhile(() => changed() === undefined, schedule.now + WAITS_FOR_CHANGE)
   return changed()
 }

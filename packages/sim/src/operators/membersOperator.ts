@@ -160,7 +160,8 @@ export class MembersOperator {
         this.#ask({ kind: 'moveLeader', to: this.#someMember() }, () => undefined)
         return
       case 'replace':
-        this.#replace()
+        if (this.#cluster.plan.swarm.cluster.keepsDisks === true) this.#remove(this.#someMember())
+        else this.#replace()
         return
       case 'return':
         this.#return()

@@ -12,9 +12,11 @@ import {
   withLastCopies,
   withLateReplies,
   withQuickMerges,
+  withShiftChanges,
   withStaleMaps,
   withStalledStores,
   withStragglers,
+  withTurnover,
 } from './races.js'
 import { withSharedStreams } from './sharedStreams.js'
 import { withTightMemory } from './tightMemory.js'
@@ -142,6 +144,8 @@ export const LAYERED_PROFILES = {
     add: withLastingLoss,
     bases: ['shards', 'shards', 'moves', 'sessions', 'leasedWrites', 'fences'],
   },
+  shiftChanges: { add: withShiftChanges, bases: ['shards', 'moves'] },
+  turnover: { add: withTurnover, bases: ['shiftChanges'] },
   manyChecks: { add: withManyChecks, bases: ['beats'] },
   quickMerges: { add: withQuickMerges, bases: ['resends'] },
   fences: { add: withFences, bases: ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'] },

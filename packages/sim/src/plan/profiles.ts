@@ -458,4 +458,6 @@ export const PROFILES = [
   'filling',
   'manyChecks',
   'lastingLoss',
+  'shiftChanges',
+  'turnover',
 ] as const

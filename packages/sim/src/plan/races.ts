@@ -209,6 +209,56 @@ export const withLastCopies: ShardFaults = (base, random) => {
   }
 }
 
+/** Members take turns at being down during splits, merges and moves. Logs are short, and the snapshots of some shards late. */
+export const withShiftChanges: ShardFaults = (base, random) => {
+  const isPlaced = base.cluster.replicas > 0
+  const calm = undisturbed(base)
+  const chance = random.pick([0, 0, 0.4])
+  return {
+    ...base,
+    cluster: {
+      ...base.cluster,
+      ...BY_HAND_ONLY,
+      ...(isPlaced ? { nodes: 4, zones: 0, moveEvery: SECOND / 4 } : { nodes: 3 }),
+      dataGroups: 2,
+      splitEvery: SECOND / 2,
+      mergeEvery: SECOND / 8,
+      moveLeaderEvery: random.pick([0, SECOND / 4]),
+      asksRunning: true,
+    },
+    tuning: { ...roomy(base), snapshotEvery: 2, keepEntries: 0 },
+    workload: {
+      ...base.workload,
+      kinds: ['registers'],
+      clients: 4,
+      watchers: 1,
+      rate: 20,
+      safetyTime: 15 * SECOND,
+    },
+    faults: {
+      ...calm,
+      shiftChanges: true,
+      links: { ...CALM_LINK, delayMean: 3 * MILLISECOND },
+      stragglers: {
+        kinds: ['snapshots'],
+        rareChance: chance,
+        busyChance: chance,
+        newShardChance: 0.8,
+        lastsMax: 4 * SECOND,
+      },
+      wipe: NEVER,
+      disk: { ...calm.disk, bitRotChance: 0, sectorChance: 0, rowRotChance: 0 },
+    },
+  }
+}
+
+/** The same, while members come and go. */
+export const withTurnover: ShardFaults = base => ({
+  ...base,
+  cluster: { ...base.cluster, keepsDisks: true, balanced: base.cluster.replicas > 0 },
+  faults: { ...base.faults, membership: { every: SECOND / 2, lastsMax: SECOND } },
+})
+
 const STRAGGLER_KINDS: readonly StragglerKind[] = ['appends', 'snapshots', 'chunks', 'requests', 'replies']
 
 /** The faults of another profile, while state stores stall and one or two kinds of messages are often late. */

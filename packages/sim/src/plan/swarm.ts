@@ -67,6 +67,8 @@ export interface ClusterOptions {
   readonly pairs?: boolean
   /** With a merge instead. */
   readonly removesAfterMerge?: boolean
+  /** No member that has voted loses its disks. */
+  readonly keepsDisks?: boolean
   /** Members are changed through members that run. Otherwise through any machine, so many changes are refused. */
   readonly asksRunning?: boolean
   /** A shard with more bytes is split by itself; 0: none is, and none for its load either. */
@@ -198,6 +200,8 @@ export interface Recurring {
 export interface FaultOptions {
   /** One member stays down until the others have shown that they serve without it. */
   readonly lastingLoss?: boolean
+  /** See operators/shiftChange.ts. */
+  readonly shiftChanges?: boolean
   /** A turn of a node takes up to so much longer. Absent: it does not. */
   readonly slowTurnMax?: Micros
   /** Single kinds of messages are late; see node/stragglers.ts. */
@@ -234,6 +238,8 @@ export interface StragglerFaults {
   /** Chance that a spell of waiting begins, for a topic that was silent and for one that was not. */
   readonly rareChance: number
   readonly busyChance: number
+  /** Instead of both, for the first snapshot of a shard that a split has made. */
+  readonly newShardChance?: number
   readonly lastsMax: Micros
 }
 

@@ -475,4 +475,22 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'a member that the frozen shard had let go never helped to commit the merge',
   },
+  {
+    seed: 11,
+    profile: 'lastCopies',
+    draw: 14,
+    found: 'a merge was committed by a new voter that was still a learner of the right shard',
+  },
+  {
+    seed: 20024,
+    profile: 'halfJoined',
+    draw: 14,
+    found: 'a learner helped to commit its promotion although it could not apply a committed merge',
+  },
+  {
+    seed: 20034,
+    profile: 'turnover',
+    draw: 14,
+    found: 'a removed leader waited for ever to hear from a right half that had let it go',
+  },
 ]
