@@ -298,7 +298,8 @@ export function publishedBy(bytes: Uint8Array): Index | null {
 export const splitsShard = (bytes: Uint8Array): boolean =>
   bytes[1] === KINDS.split || bytes[1] === KINDS.freeze
 
-export const isAbsorb = (bytes: Uint8Array): boolean => bytes[1] === KINDS.absorb
+/** `start`: where the command begins in `bytes`. */
+export const isAbsorb = (bytes: Uint8Array, start = 0): boolean => bytes[start + 1] === KINDS.absorb
 
 export const isPrepare = (bytes: Uint8Array): boolean =>
   bytes[1] === KINDS.prepare || bytes[1] === KINDS.prepareShared

@@ -1,4 +1,12 @@
-import { NO_LEASE, splitsShard, stamped, takesRevision, withBorrowedLeases, type Index } from '@kvorum/model'
+import {
+  isAbsorb,
+  NO_LEASE,
+  splitsShard,
+  stamped,
+  takesRevision,
+  withBorrowedLeases,
+  type Index,
+} from '@kvorum/model'
 import { hasReady, propose, takeReady, type Ready } from '@kvorum/raft'
 import { armGroup } from './arming.js'
 import { failCall, type Call } from './calls/calls.js'
@@ -6,6 +14,7 @@ import { commandOf } from './calls/commands.js'
 import { callMoved } from './calls/moved.js'
 import { awaitLeader, enterStage, markProgress } from './calls/stages.js'
 import { routeMessages } from './consensus/consensus.js'
+import { noteMerge } from './consensus/withheld.js'
 import { mayBeInLog } from './members/levels.js'
 import { mayLend } from './members/lentSessions.js'
 import { askReads, readsConfirmed } from './reads/reads.js'
@@ -123,6 +132,8 @@ function proposeCalls(turn: Turn, group: Group): void {
   turn.touched.add(group)
   if (splits > 0) splitEntriesProposed(group, proposed.term, splits, proposed.index + calls.length - 1)
   calls.forEach((call, i) => {
+    const { data } = items[i]!
+    if (isAbsorb(data)) noteMerge(group, { index: proposed.index + i, term: proposed.term, data })
     if (call.request.kind === 'authFence') group.stamping.fenceIndex = proposed.index + i
     call.mayHaveEffect = true
     enterStage(call, 'replicate', turn.now)

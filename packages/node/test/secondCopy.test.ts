@@ -2,9 +2,10 @@ import t from 'tap'
 import { groupId, isAbsorb, LEVEL, nodeId, pointRange, utf8 } from '@kvorum/model'
 import { joinAnswer } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
+import { isPromised } from '#src/consensus/withheld.js'
 import type { Group } from '#src/state/state.js'
 import type { Parcel } from '#src/state/types.js'
-import { entriesTo } from './heldBack.js'
+import { entriesTo, type Matcher } from './heldBack.js'
 import { merge, split, startsAt, untilShards, valuesAt } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { get, pairs, put, reply } from './requests.js'
@@ -173,6 +174,55 @@ t.test('it does so once it has heard nothing of that shard for long', async t =>
   cluster.isLost = () => false
   untilShards(cluster, 2)
   t.equal(valuesAt(other), 'a=left k=right')
+})
+
+t.test('a member does not help to commit a merge while its right shard waits for an earlier one', async t => {
+  const { cluster, leader, other, third } = ledByFirst(SHORT_LOG)
+  // Without the new map, the other member does not find out that it has missed the first merge.
+  const missesFirst: Matcher = (parcel, to) => [0, 3].some(group => entriesTo(other.id, group)(parcel, to))
+  cluster.isLost = missesFirst
+  reply(cluster.ask(leader, put('x', 'last')))
+  reply(cluster.ask(leader, merge(2, 3)))
+  cluster.until(() => startsAt(leader).length === 2)
+  cluster.isLost = (parcel, to) => missesFirst(parcel, to) || entriesTo(third.id, 1)(parcel, to)
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.run(2_000)
+  t.ok(replica(other, 2).raft!.stable > replica(other, 2).machine.applied + 1, 'it has logged the freeze')
+  t.same(startsAt(leader), ['', 'h'])
+  leader.kill()
+  cluster.isLost = () => false
+  untilShards(cluster, 1)
+  t.equal(valuesAt(other), 'x=last')
+})
+
+t.test('a member that has missed a merge does not help to commit while it replays its log', async t => {
+  const { cluster, leader, other, third } = ledByFirst()
+  cluster.isLost = (parcel, to) => [0, 2].some(group => entriesTo(other.id, group)(parcel, to))
+  other.storeDelay = 60_000
+  reply(cluster.ask(leader, put('a', 'old')))
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.until(() => other.log.get(groupId(1))!.some(({ data }) => isAbsorb(data)))
+  cluster.isLost = (parcel, to) =>
+    [0, 2].some(group => entriesTo(other.id, group)(parcel, to)) || entriesTo(third.id, 1)(parcel, to)
+  other.kill()
+  other.storeDelay = 200
+  other.restart()
+  const write = leader.request(put('a', 'new'))
+  cluster.run(3_000)
+  t.equal(replica(other, 1).raft?.leader, replica(leader, 1).replica)
+  t.notOk(leader.results.has(write), 'only the leader could apply it')
+  cluster.isLost = () => false
+  t.ok(leader.resultOf(write).ok)
+})
+
+t.test('a member keeps the frozen shard for a merge that it has proposed, also after a restart', async t => {
+  const { cluster, leader } = mergeWithSplitMajority()
+  t.ok(isPromised(leader.state, replica(leader, 2)))
+  cluster.isLost = () => true
+  leader.kill()
+  leader.restart()
+  cluster.run(100)
+  t.ok(isPromised(leader.state, replica(leader, 2)))
 })
 
 t.test('a merge waits for a new member that votes in the left shard and lacks the right one', async t => {

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import t from 'tap'
-import { clusterId, groupId, incarnation, LEVEL, nodeId } from '@kvorum/model'
+import { clusterId, encodeShardCommand, groupId, incarnation, LEVEL, nodeId, type Entry } from '@kvorum/model'
 import {
   createLog,
   MemoryDisk,
@@ -729,6 +729,22 @@ t.test('what raft is told: term runs, configurations, newest entries, time', asy
     { base: { index: 9, term: 4 }, lastIndex: 9, termRuns: [], configs: [], entries: [], lastTime: 1006 },
   ])
   t.equal(purgeAll(disk, log), 0)
+})
+
+t.test('merges are reported, unless they were replaced or purged', async t => {
+  const disk = new MemoryDisk()
+  const log = createLog(IDENTITY, OPTIONS)
+  const data = encodeShardCommand({ kind: 'absorb', right: G2, epoch: 2, frozenBy: { index: 7, term: 1 } })
+  const merge = (index: number): Entry => ({ ...entry(index, 1), data })
+  for (const write of [
+    { entries: [merge(1), entry(2, 1), merge(3), entry(4, 1, 'c4', 'config'), merge(5)] },
+    { entries: [entry(5, 2)], hardState: hard(2, 2, 4) },
+    { reset: { base: { index: 1, term: 1 }, keep: true } },
+  ])
+    carryOut(disk, log, planBatch(log, batchOf(G1, write)))
+  const { merges, configs } = reopen(disk).groups[0]!
+  t.same(merges, [merge(3)])
+  t.same(configs, [{ index: 4, data: Buffer.from('c4') }])
 })
 
 t.test('every row of the table was met', async t => {

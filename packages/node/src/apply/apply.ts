@@ -66,7 +66,6 @@ import { earlierProposalsLost, proposalLost } from './lostProposal.js'
 import { applyPut } from './putApply.js'
 import { applyShardEntry, needsRevision, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
 import { noticeSlowApply } from './slowApply.js'
-import { mergeLogged } from '../consensus/withheld.js'
 import { absorbHere, frozenRight } from '../replicas/absorbHere.js'
 import { countCorrected } from '../shards/measuring.js'
 import { freezeApplied, resumeMerge } from '../shards/merging.js'
@@ -276,7 +275,6 @@ function applyBatch(turn: Turn, group: Group): void {
 function waitsForRight(turn: Turn, group: Group, pending: Pending): boolean {
   const command = absorbing(group.machine, pending)
   if (command === null) return false
-  mergeLogged(group, { index: pending.entry.index, term: pending.entry.term, command })
   pending.right = frozenRight(turn, group, command)
   return pending.right === null
 }

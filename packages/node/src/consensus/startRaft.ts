@@ -4,6 +4,7 @@ import { NO_MEMBERS, type GroupMachine } from '../state/groupMachine.js'
 import { note, type Group, type Turn } from '../state/state.js'
 import type { RecoveredGroup } from '../state/types.js'
 import { stepGroup } from './consensus.js'
+import { noteMerge } from './withheld.js'
 
 /**
  * Brings together what the log and the store remembered of a group. Normally the store is somewhere within the
@@ -34,6 +35,7 @@ export function startRaft(turn: Turn, group: Group): void {
     initialOf(turn, recovered, machine, log),
   )
   group.recovered = null
+  for (const entry of recovered.merges ?? []) noteMerge(group, entry)
   turn.touched.add(group)
   if (log === 'storeAhead') {
     const base: LogBase = { index: machine.applied, term: machine.appliedTerm }

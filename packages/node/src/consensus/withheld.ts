@@ -94,17 +94,28 @@ function isShutOut(turn: Turn, left: Group, { command }: LoggedMerge, term: Term
 const patienceMs = ({ options }: NodeState): Millis => STUCK_AFTER * options.electionTimeoutMs
 
 /** Whether this node's replica of the right shard gets as far as the freeze without anybody's help. */
-function canAbsorb({ groups }: NodeState, left: Group, { command }: LoggedMerge): boolean {
+function canAbsorb(state: NodeState, left: Group, { command }: LoggedMerge): boolean {
   if ((left.machine.shard?.epoch ?? 0) >= command.epoch) return true
-  const right = groups.get(command.right)
+  const right = state.groups.get(command.right)
   if (right === undefined || right.raft === null || !hasState(right)) return false
-  return isFrozen(right.machine) || (isInLog(right.raft, command.frozenBy) && isStored(right, command))
+  if (isFrozen(right.machine)) return true
+  if (!isInLog(right.raft, command.frozenBy) || !isStored(right, command)) return false
+  // On the way it may have to absorb a shard itself.
+  dropPastMerges(right)
+  return right.withheld.merges.every(earlier => canAbsorb(state, right, earlier))
 }
 
 const isStored = ({ raft }: Group, { frozenBy }: AbsorbCommand): boolean => raft!.stable >= frozenBy.index
 
-/** Also for one that was in the log before this node started. */
-export function mergeLogged({ withheld }: Group, merge: LoggedMerge): void {
+/** For an entry that came in no append: this replica has proposed it, or found it in its log at the start. */
+export function noteMerge(group: Group, entry: Pick<Entry, 'index' | 'term' | 'data'>): void {
+  const merge = group.machine.kind === 'shard' ? mergeOf(entry) : null
+  if (merge === null) return
+  dropPastMerges(group)
+  mergeLogged(group, merge)
+}
+
+function mergeLogged({ withheld }: Group, merge: LoggedMerge): void {
   if (withheld.merges.some(({ index, term }) => index === merge.index && term === merge.term)) return
   withheld.merges = [...withheld.merges, merge]
 }
@@ -130,7 +141,7 @@ const isInLog = (raft: Raft, { index, term }: Pick<Entry, 'index' | 'term'>): bo
 const absorbs = ({ kind, data }: Entry): boolean => kind === 'normal' && isAbsorb(data)
 
 /** Null: it cannot be read, which is reported when it is applied. */
-function mergeOf({ index, term, data }: Entry): LoggedMerge | null {
+function mergeOf({ index, term, data }: Pick<Entry, 'index' | 'term' | 'data'>): LoggedMerge | null {
   try {
     const command = decodeShardCommand(data)
     return command.kind === 'absorb' ? { index, term, command } : null

@@ -287,6 +287,8 @@ export interface RecoveredGroup {
   readonly lastIndex: Index
   /** Encoded configurations in the log, ascending. */
   readonly configs: readonly { readonly index: Index; readonly data: Uint8Array }[]
+  /** In a shard's log: the entries that absorb another shard, ascending. */
+  readonly merges?: readonly Entry[]
   readonly entries: readonly Entry[]
   /** What an entry of this log takes on disk. */
   readonly meanEntryBytes?: number

@@ -1,4 +1,4 @@
-import { asBuffer, groupId, incarnation, nodeId } from '@kvorum/model'
+import { asBuffer, groupId, incarnation, isAbsorb, nodeId } from '@kvorum/model'
 import type { BootIdentity, Entry, EntryKind, Index, Millis, ReplicaId, Term } from '@kvorum/model'
 import { getU64, RECORD_KINDS } from './format.js'
 import { ENTRY_HEADER_BYTES, ENTRY_KINDS, RUN_HEADER_BYTES } from './items.js'
@@ -8,8 +8,8 @@ import type { LogEffect } from './state.js'
 /** What a record says, read back. Null for bytes that no writer of this format produces. */
 export interface DecodedRecord {
   readonly effect: LogEffect
-  /** Those among the entries of 'entries' and 'moved' that are configurations. Data are views. */
-  readonly configs: readonly Entry[]
+  /** Entries that a replica must know of before it applies them: configurations and merges. Data are views. */
+  readonly landmarks: readonly Entry[]
 }
 
 const KIND_OF_ENTRY = new Map<number, EntryKind>(
@@ -25,16 +25,16 @@ export function decodePayload(
   place: Place,
 ): DecodedRecord | null {
   if (kind === RECORD_KINDS.entries || kind === RECORD_KINDS.moved) {
-    const run = decodeRun(payload, 'config')
+    const run = decodeRun(payload, 'landmarks')
     if (run === null) return null
     const { first, last, term, time } = run
     const { segment, offset, length, chain } = place
     const row = { first, last, term, segment, offset, length, chain }
     const name = kind === RECORD_KINDS.entries ? 'entries' : 'moved'
-    return { effect: { kind: name, group: groupId(rawGroup), row, time }, configs: run.entries }
+    return { effect: { kind: name, group: groupId(rawGroup), row, time }, landmarks: run.entries }
   }
   const effect = decodeSmall(kind, rawGroup, payload, place.segment)
-  return effect === null ? null : { effect, configs: NO_ENTRIES }
+  return effect === null ? null : { effect, landmarks: NO_ENTRIES }
 }
 
 function decodeSmall(kind: number, rawGroup: number, payload: Buffer, segment: number): LogEffect | null {
@@ -89,7 +89,7 @@ export interface Run {
   readonly entries: readonly Entry[]
 }
 
-export function decodeRun(payload: Uint8Array, wanted: EntryKind | 'all'): Run | null {
+export function decodeRun(payload: Uint8Array, wanted: 'landmarks' | 'all'): Run | null {
   const bytes = asBuffer(payload)
   if (bytes.length < RUN_HEADER_BYTES) return null
   const first = getU64(bytes, 0)
@@ -104,10 +104,11 @@ export function decodeRun(payload: Uint8Array, wanted: EntryKind | 'all'): Run |
     if (at + ENTRY_HEADER_BYTES > bytes.length) return null
     const kind = KIND_OF_ENTRY.get(bytes[at]!)
     time = bytes.readUIntBE(at + 1, 6)
-    const end = at + ENTRY_HEADER_BYTES + bytes.readUInt32BE(at + 7)
+    const start = at + ENTRY_HEADER_BYTES
+    const end = start + bytes.readUInt32BE(at + 7)
     if (kind === undefined || end > bytes.length) return null
-    if (wanted === 'all' || kind === wanted)
-      entries.push({ index: first + i, term, kind, time, data: bytes.subarray(at + ENTRY_HEADER_BYTES, end) })
+    if (wanted === 'all' || kind === 'config' || (end - start > 1 && isAbsorb(bytes, start)))
+      entries.push({ index: first + i, term, kind, time, data: bytes.subarray(start, end) })
     at = end
   }
   return at === bytes.length ? { first, last: first + count - 1, term, time, entries } : null

@@ -13,7 +13,7 @@ import type { ReadSegments } from './newestEntries.js'
 import { finding, RECOVERY_TABLE } from './recoveryTable.js'
 import type { Finding } from './recoveryTable.js'
 import { loseRecords } from './replay.js'
-import type { LoggedConfig, Replay } from './replay.js'
+import type { Replay } from './replay.js'
 import { meanEntryBytes } from './rows.js'
 import { firstRecordOf, scanSegment, UnknownRecordError } from './scan.js'
 import type { ScanEnd, SegmentBytes } from './scan.js'
@@ -28,7 +28,9 @@ export interface RecoveredGroup {
   readonly termRuns: readonly TermRun[]
   readonly lastIndex: Index
   /** Encoded configurations in the log, ascending. */
-  readonly configs: readonly LoggedConfig[]
+  readonly configs: readonly Pick<Entry, 'index' | 'data'>[]
+  /** In a shard's log: the entries that absorb another shard, ascending. */
+  readonly merges: readonly Entry[]
   /** The newest entries, without gaps up to `lastIndex`; may be empty. */
   readonly entries: readonly Entry[]
   /** What an entry of this log takes on disk. */
@@ -175,7 +177,7 @@ const laterLevel = (level: Level, knows: Level): RefusedError =>
 
 const createReplay = (log: LogState): Replay => ({
   log,
-  configs: new Map(),
+  landmarks: new Map(),
   findings: [],
   allInDoubt: false,
   peersInDoubt: false,
@@ -327,14 +329,16 @@ function judgeGroup(replay: Replay, group: GroupLog, findings: Finding[]): void 
   findings.push(finding('incompleteGroup', '', 0, `group ${group.group}: ${group.corrupt}`))
 }
 
-function recoveredGroup({ log, configs }: Replay, group: GroupLog, cache: Cache): RecoveredGroup {
+function recoveredGroup({ log, landmarks }: Replay, group: GroupLog, cache: Cache): RecoveredGroup {
+  const logged = (landmarks.get(group.group) ?? []).filter(({ index }) => index > group.base.index)
   return {
     group: group.group,
     hardState: group.hardState,
     base: group.base,
     termRuns: group.corrupt === null ? termRunsOf(group) : [],
     lastIndex: group.last,
-    configs: (configs.get(group.group) ?? []).filter(({ index }) => index > group.base.index),
+    configs: logged.filter(({ kind }) => kind === 'config').map(({ index, data }) => ({ index, data })),
+    merges: logged.filter(({ kind }) => kind === 'normal'),
     entries: group.corrupt === null ? newestEntries(log, group, cache.read, cache.bytesMax) : [],
     meanEntryBytes: meanEntryBytes(group.rows),
     lastTime: group.lastTime,

@@ -11,8 +11,8 @@ import type { LogState } from './state.js'
 /** The log as far as it has been read again, and what it will be told to whoever starts. */
 export interface Replay {
   readonly log: LogState
-  /** The configurations in the log of each group, ascending. */
-  readonly configs: Map<GroupId, LoggedConfig[]>
+  /** The configurations and merges in the log of each group, ascending. */
+  readonly landmarks: Map<GroupId, Entry[]>
   readonly findings: Finding[]
   /** Every group has lost something, those that were not seen yet as well. */
   allInDoubt: boolean
@@ -22,13 +22,8 @@ export interface Replay {
   damaged: Map<GroupId, string>
 }
 
-export interface LoggedConfig {
-  readonly index: Index
-  readonly data: Uint8Array
-}
-
 export function replayRecord(replay: Replay, record: DecodedRecord): void {
-  const { effect, configs } = record
+  const { effect, landmarks } = record
   if ('group' in effect && !replay.log.groups.has(effect.group)) {
     const group = createGroupLog(effect.group)
     if (replay.allInDoubt) doubtGroup(group)
@@ -37,18 +32,18 @@ export function replayRecord(replay: Replay, record: DecodedRecord): void {
   applyEffect(replay.log, effect)
   switch (effect.kind) {
     case 'entries':
-      cutConfigs(replay, effect.group, effect.row.first)
-      addConfigs(replay, effect.group, configs)
+      cutLandmarks(replay, effect.group, effect.row.first)
+      addLandmarks(replay, effect.group, landmarks)
       return
     case 'moved':
-      addConfigs(replay, effect.group, configs)
+      addLandmarks(replay, effect.group, landmarks)
       return
     case 'base':
-      if (effect.keep) dropConfigs(replay, effect.group, effect.base.index)
-      else replay.configs.delete(effect.group)
+      if (effect.keep) dropLandmarks(replay, effect.group, effect.base.index)
+      else replay.landmarks.delete(effect.group)
       return
     case 'removed':
-      replay.configs.delete(effect.group)
+      replay.landmarks.delete(effect.group)
       replay.damaged.delete(effect.group)
       return
     case 'purged':
@@ -59,27 +54,28 @@ export function replayRecord(replay: Replay, record: DecodedRecord): void {
 }
 
 /** Entries replace everything from their first index on. */
-function cutConfigs(replay: Replay, group: GroupId, first: Index): void {
-  const known = replay.configs.get(group)
+function cutLandmarks(replay: Replay, group: GroupId, first: Index): void {
+  const known = replay.landmarks.get(group)
   while (known !== undefined && (known.at(-1)?.index ?? -1) >= first) known.pop()
 }
 
 /** Moved entries were in the log before: what is known of them already stays. */
-function addConfigs(replay: Replay, group: GroupId, entries: readonly Entry[]): void {
-  for (const { index, data } of entries) {
-    const known = replay.configs.get(group) ?? []
-    const at = known.findLastIndex(config => config.index <= index)
-    if (known[at]?.index !== index) known.splice(at + 1, 0, { index, data: Buffer.from(data) })
-    replay.configs.set(group, known)
+function addLandmarks(replay: Replay, group: GroupId, entries: readonly Entry[]): void {
+  for (const entry of entries) {
+    const { index, data } = entry
+    const known = replay.landmarks.get(group) ?? []
+    const at = known.findLastIndex(landmark => landmark.index <= index)
+    if (known[at]?.index !== index) known.splice(at + 1, 0, { ...entry, data: Buffer.from(data) })
+    replay.landmarks.set(group, known)
   }
 }
 
-function dropConfigs({ configs }: Replay, group: GroupId, index: Index): void {
-  const known = configs.get(group)
+function dropLandmarks({ landmarks }: Replay, group: GroupId, index: Index): void {
+  const known = landmarks.get(group)
   if (known !== undefined)
-    configs.set(
+    landmarks.set(
       group,
-      known.filter(config => config.index > index),
+      known.filter(landmark => landmark.index > index),
     )
 }
 
@@ -122,19 +118,19 @@ function loseGroupRecord(replay: Replay, kind: number, id: GroupId, file: string
       return
     case RECORD_KINDS.entries:
       doubtEntries(group)
-      replay.configs.delete(id)
+      replay.landmarks.delete(id)
       return
     case RECORD_KINDS.base:
       doubtEntries(group)
       group.baseDoubt = true
-      replay.configs.delete(id)
+      replay.landmarks.delete(id)
       return
     case RECORD_KINDS.moved:
       group.moveLost = true
       return
     default:
       doubtGroup(group)
-      replay.configs.delete(id)
+      replay.landmarks.delete(id)
   }
 }
 
@@ -143,5 +139,5 @@ export function loseRecords(replay: Replay): void {
   replay.allInDoubt = true
   replay.peersInDoubt = true
   for (const group of replay.log.groups.values()) doubtGroup(group)
-  replay.configs.clear()
+  replay.landmarks.clear()
 }
