@@ -275,6 +275,8 @@ export const LIMITS = {
   catchUpBytes: 64 * MiB,
   /** So many times as much is kept for a follower that is receiving a snapshot: without the entries since, it would need the next one. */
   heldLogFactor: 16,
+  /** Entries of elections that stay at the end of a shard's log. Without a limit, the log of an idle shard would grow with each. */
+  heldElectionsMax: 64,
   /** Snapshots of shards that a node installs at a time. */
   installsMax: 4,
   /** Purgeable bytes that are worth a sync of the state store to be rid of. */

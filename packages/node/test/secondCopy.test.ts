@@ -2,6 +2,7 @@ import t from 'tap'
 import { groupId, isAbsorb, LEVEL, nodeId, pointRange, utf8 } from '@kvorum/model'
 import { joinAnswer } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
+import type { Message } from '@kvorum/raft'
 import { isPromised } from '#src/consensus/withheld.js'
 import type { Group } from '#src/state/state.js'
 import type { Parcel } from '#src/state/types.js'
@@ -281,6 +282,34 @@ t.test('a leader keeps its log while it commits with a replica that has no state
   cluster.until(() => (replica(leader, 1)?.machine.applied ?? 0) > lastIndex, 30_000)
   cluster.run(200)
   cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  third.restart()
+  cluster.run(2_000)
+  leader.kill()
+  cluster.isLost = () => false
+  cluster.run(5_000)
+  t.equal(valuesAt(other), 'a=old')
+})
+
+t.test('a follower keeps the entry that it has committed with a leader that has no state', async t => {
+  const led = ledByFirst({ limits: { snapshotEntries: 1, catchUpEntries: 0, flushAfterMs: 5 } })
+  const { cluster, leader, other, third } = led
+  reply(cluster.ask(leader, put('a', 'old')))
+  cluster.run(200)
+  const isMessage = (parcel: Parcel, kind: Message['kind']): boolean =>
+    parcel.kind === 'raft' && parcel.message.kind === kind
+  cluster.isLost = parcel => isMessage(parcel, 'snapshot')
+  loseState(other)
+  third.kill()
+  leader.kill()
+  leader.restart()
+  cluster.isLost = (parcel, to) =>
+    isMessage(parcel, 'timeoutNow') || (to === other.id && isMessage(parcel, 'preVote'))
+  const { lastIndex } = replica(third, 1).raft!
+  cluster.until(() => (replica(leader, 1)?.machine.applied ?? 0) > lastIndex, 30_000)
+  cluster.run(200)
+  t.equal(replica(other, 1).raft!.role, 'leader')
+  cluster.isLost = ({ kind }) => kind === 'snapshotChunk'
+  cluster.until(() => cluster.leaderOf(1) === leader)
   third.restart()
   cluster.run(2_000)
   leader.kill()

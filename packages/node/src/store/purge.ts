@@ -1,5 +1,5 @@
 import { LIMITS, META_GROUP, NO_REPLICA, type Index } from '@kvorum/model'
-import { committedIndex, purgeLog, type Raft } from '@kvorum/raft'
+import { committedIndex, purgeLog, termAt, type Raft } from '@kvorum/raft'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { bytesUpTo, countPurged, purgeableByBytes } from './logBytes.js'
 
@@ -56,10 +56,22 @@ export function purgeableForSnapshots({ streams, diskRoom, options }: NodeState,
  */
 function copiedUpTo(raft: Raft): Index {
   // This replica may be the next leader, and cannot tell yet.
-  if (raft.role !== 'leader') return raft.leader === NO_REPLICA ? 0 : Infinity
-  return committedIndex(raft.config, id => {
+  if (raft.role !== 'leader') return raft.leader === NO_REPLICA ? 0 : beforeElections(raft)
+  const withState = committedIndex(raft.config, id => {
     if (id === raft.id) return raft.lastIndex
     const progress = raft.progress.get(id)
     return progress?.hasState === true ? progress.match : 0
   })
+  return Math.min(withState, beforeElections(raft))
+}
+
+/**
+ * The last committed entry that is not the first of its term. Those after it prove nothing: a leader counts itself for its first entry
+ * even if it cannot apply it, and a follower takes that entry once it has been stuck for long.
+ */
+function beforeElections(raft: Raft): Index {
+  const least = Math.max(raft.base.index, raft.commit - LIMITS.heldElectionsMax)
+  let index = raft.commit
+  while (index > least && termAt(raft, index) !== termAt(raft, index - 1)) index--
+  return index
 }
