@@ -361,7 +361,10 @@ export class Observer {
 
   #installed({ at, installs }: ReplicaView, record: ReplicaRecord, raft: Raft): void {
     const { base } = raft
-    if (base.index <= record.log.base.index) return
+    // A snapshot of the very index up to which the log was purged shows only in its configuration.
+    const isAtBase = ({ index }: { readonly index: Index }): boolean => index === record.log.base.index
+    const isRepeated = installs && isAtBase(raft.configs[0]!) && !record.configs.some(isAtBase)
+    if (base.index <= record.log.base.index && !isRepeated) return
     const known = record.log.termAt(base.index) === base.term
     if (known && (!installs || raft.configs[0]!.index === configInForce(record).index)) return
     const config = raft.configs[0]!.config

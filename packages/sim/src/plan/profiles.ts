@@ -460,4 +460,5 @@ export const PROFILES = [
   'lastingLoss',
   'shiftChanges',
   'turnover',
+  'mergeChains',
 ] as const

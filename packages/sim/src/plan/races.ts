@@ -259,6 +259,24 @@ export const withTurnover: ShardFaults = base => ({
   faults: { ...base.faults, membership: { every: SECOND / 2, lastsMax: SECOND } },
 })
 
+/** Merges follow each other so quickly that a member has several ahead in its logs. Entries are late, and restarts slow. */
+export const withMergeChains: ShardFaults = ({ cluster, faults, ...base }, random) => ({
+  ...base,
+  cluster: { ...cluster, dataGroups: 4, splitEvery: SECOND / 4, mergeEvery: SECOND / 20 },
+  faults: {
+    ...faults,
+    shiftChanges: random.chance(0.5),
+    crash: { ...faults.crash, every: random.pick([2, 8]) * SECOND, lastsMax: SECOND / 10 },
+    stragglers: {
+      kinds: ['appends', 'snapshots'],
+      rareChance: 0.3,
+      busyChance: 0.2,
+      lastsMax: random.pick([SECOND / 4, SECOND]),
+    },
+    disk: { ...faults.disk, stall: random.chance(0.5) ? { every: SECOND, lastsMax: SECOND / 2 } : NEVER },
+  },
+})
+
 const STRAGGLER_KINDS: readonly StragglerKind[] = ['appends', 'snapshots', 'chunks', 'requests', 'replies']
 
 /** The faults of another profile, while state stores stall and one or two kinds of messages are often late. */
