@@ -241,6 +241,47 @@ t.test('a merge waits for a new member that votes in the left shard and lacks th
   t.equal(valuesAt(leader), 'a=left k=right')
 })
 
+const votersOf = (node: MiniNode, group: number): number => replica(node, group).raft!.config.voters.length
+
+t.test('during a merge, a removed member leaves the left shard first', async t => {
+  const { cluster, leader, other, third } = ledByFirst()
+  cluster.nodesMayEnd = true
+  cluster.isLost = (parcel, to) => entriesTo(other.id, 1)(parcel, to) || entriesTo(third.id, 1)(parcel, to)
+  reply(cluster.ask(leader, merge(1, 2)))
+  order(leader, { kind: 'removeMember', node: third.id, strict: false })
+  cluster.run(1_000)
+  t.equal(votersOf(leader, 3), 2)
+  t.equal(votersOf(leader, 2), 3)
+  cluster.isLost = () => false
+  cluster.until(() => startsAt(other).length === 2 && votersOf(other, 1) === 2)
+})
+
+t.test('a merge waits until a member that has left the right shard has left the other too', async t => {
+  const { cluster, leader, other, third } = ledByFirst()
+  cluster.nodesMayEnd = true
+  cluster.isLost = entriesTo(other.id, 1)
+  order(leader, { kind: 'removeMember', node: third.id, strict: false })
+  cluster.until(() => replica(leader, 2).raft!.config.replicas.length === 2)
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.run(1_000)
+  t.ok(cluster.ask(leader, put('k', 'right')).ok, 'the right shard is not frozen')
+  cluster.isLost = () => false
+  cluster.until(() => startsAt(other).length === 2)
+})
+
+t.test('a member that has missed a merge does not help to remove the second copy', async t => {
+  const { cluster, leader, other, third } = ledByFirst()
+  cluster.nodesMayEnd = true
+  cluster.isLost = (parcel, to) => [0, 2].some(group => entriesTo(other.id, group)(parcel, to))
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.until(() => other.log.get(groupId(1))!.some(({ data }) => isAbsorb(data)))
+  order(leader, { kind: 'removeMember', node: third.id, strict: false })
+  cluster.run(10_000)
+  t.equal(replica(leader, 1).raft!.config.replicas.length, 3)
+  cluster.isLost = () => false
+  cluster.until(() => replica(leader, 1).raft!.config.replicas.length === 2)
+})
+
 function loseState(node: MiniNode): void {
   for (const [key, row] of node.rows)
     if (row.key[0] === 'C'.charCodeAt(0)) node.rows.set(key, { ...row, value: utf8('damaged') })
@@ -266,6 +307,28 @@ t.test('a replica without a state does not help to commit a write', async t => {
   cluster.until(() => leader.results.has(write))
   t.match(pairs(cluster.ask(other, get(pointRange(utf8('a'))))), ['a=new@'])
 })
+
+t.test(
+  'a replica that loses its state during a change of members does not help to remove the second copy',
+  async t => {
+    const { cluster, leader, other, third } = ledByFirst()
+    cluster.nodesMayEnd = true
+    reply(cluster.ask(leader, put('a', 'old')))
+    cluster.run(200)
+    const isSnapshot = (parcel: Parcel): boolean =>
+      parcel.kind === 'raft' && parcel.message.kind === 'snapshot'
+    cluster.isLost = (parcel, to) => isSnapshot(parcel) || entriesTo(other.id, 1)(parcel, to)
+    order(leader, { kind: 'removeMember', node: third.id, strict: false })
+    cluster.until(() => replica(leader, 1).raft!.config.outgoing.length > 0)
+    loseState(other)
+    cluster.isLost = isSnapshot
+    cluster.run(10_000)
+    t.equal(replica(leader, 1).raft!.config.replicas.length, 3)
+    cluster.isLost = () => false
+    cluster.until(() => replica(leader, 1).raft!.config.replicas.length === 2, 30_000)
+    t.equal(valuesAt(other), 'a=old')
+  },
+)
 
 t.test('a leader keeps its log while it commits with a replica that has no state', async t => {
   const led = ledByFirst({ limits: { snapshotEntries: 1, catchUpEntries: 0, flushAfterMs: 5 } })

@@ -8,7 +8,7 @@ import {
   type Millis,
   type Term,
 } from '@kvorum/model'
-import { termAt, type Message, type Raft } from '@kvorum/raft'
+import { decodeConfig, termAt, type Message, type Raft } from '@kvorum/raft'
 import { hasState, isFrozen } from '../state/groupMachine.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 
@@ -62,8 +62,7 @@ function countTaken(turn: Turn, group: Group, { entries, commit, term }: Append)
     const merge = absorbs(entry) ? mergeOf(entry) : null
     waits ||= merge !== null && holdsUp(merge)
     if (waits && entry.index > commit && !isInLog(raft, entry)) {
-      const isNewCommand = entry.kind === 'normal' && entry.term === term
-      if (isNewCommand || !isStuck(turn, group, term)) return at
+      if ((entry.term === term && canWait(raft, entry)) || !isStuck(turn, group, term)) return at
     }
     if (merge !== null) mergeLogged(group, merge)
   }
@@ -71,8 +70,17 @@ function countTaken(turn: Turn, group: Group, { entries, commit, term }: Append)
 }
 
 /**
+ * Which of a leader's own entries are withheld for as long as it takes. Changes of members are among them, because this replica must not
+ * take the place of a voter that has a copy. But one without a state may have to agree to its own removal.
+ */
+function canWait({ id, lost }: Raft, { kind, data }: Entry): boolean {
+  if (kind !== 'config') return kind === 'normal'
+  return !lost || decodeConfig(data).voters.includes(id)
+}
+
+/**
  * It has withheld its answer for long, and no snapshot is on its way. A new leader may not know what is committed, and have only a
- * snapshot that is older than this log. So everything but its own commands is taken then.
+ * snapshot that is older than this log. So its first entry, and those of earlier leaders, are taken then.
  */
 function isStuck({ state, now }: Turn, group: Group, term: Term): boolean {
   const { since } = group.withheld

@@ -1,6 +1,6 @@
-import { META_GROUP, type Millis, type NodeId, type Term } from '@kvorum/model'
+import { META_GROUP, NO_REPLICA, type Millis, type NodeId, type ReplicaId, type Term } from '@kvorum/model'
 import { isTaken, operationOn, placedShard, type MetaCommand, type MetaState } from '@kvorum/placement'
-import { isReadyToVote, proposeConfig, type ConfigChange } from '@kvorum/raft'
+import { configAt, isReadyToVote, isVoter, proposeConfig, type ConfigChange } from '@kvorum/raft'
 import { openCall } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
 import { makeWay } from '../consensus/consensus.js'
@@ -24,13 +24,13 @@ export function driveMembership(turn: Turn, group: Group): void {
   const { raft } = group
   const meta = metaOf(state)
   if (raft === null || raft.role !== 'leader' || raft.commit < raft.termStart || meta === null) return
-  const caughtUp = (id: Parameters<typeof isReadyToVote>[1]['id']): boolean => {
+  const caughtUp = (id: ReplicaId): boolean => {
     const progress = raft.progress.get(id)
     if (progress === undefined || progress.heardAt <= turn.now - state.options.electionTimeoutMs) return false
     return isReadyToVote(raft, progress)
   }
-  const mayGo = (id: Parameters<typeof isReadyToVote>[1]['id']): boolean => {
-    if (group.id !== META_GROUP) return true
+  const mayGo = (id: ReplicaId): boolean => {
+    if (group.id !== META_GROUP) return !votesOnMerge(state, meta, group, id)
     const node = nodeOfReplica(group, id)
     return node === null || !isNeededElsewhere(state, node)
   }
@@ -79,6 +79,14 @@ function waitsForRightHalf(turn: Turn, left: Group, { promote, remove }: ConfigC
   if (!left.raft!.config.voters.some(id => stays(nodeOfReplica(left, id)))) return false
   makeWay(turn, left, stays)
   return true
+}
+
+/** A voter of the left shard needs its replica of the right one to commit their merge, so the left shard lets it go first. */
+function votesOnMerge(state: NodeState, { merge }: MetaState, right: Group, id: ReplicaId): boolean {
+  const left = merge?.right === right.id ? (state.groups.get(merge.left)?.raft ?? null) : null
+  // A leader that the left shard has let go hears no more from it.
+  if (left === null || left.lost || left.leader === NO_REPLICA) return false
+  return isVoter(configAt(left, left.commit), id)
 }
 
 /**

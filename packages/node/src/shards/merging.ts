@@ -10,7 +10,7 @@ import {
 } from '@kvorum/model'
 import { isHome, type Machine } from '@kvorum/machine'
 import { encodeMetaCommand, freeze, mayAbsorb, type Merge } from '@kvorum/placement'
-import { hasQuorum, termAt, type Raft } from '@kvorum/raft'
+import { hasQuorum, isMember, termAt, type Raft } from '@kvorum/raft'
 import { openCall, type Call } from '../calls/calls.js'
 import { proposeOwn } from '../calls/ownCommands.js'
 import { makeWay } from '../consensus/consensus.js'
@@ -93,9 +93,10 @@ function freezeOrAbsorb(turn: Turn, duty: MergeDuty, { epoch }: Merge, left: Gro
 
 /**
  * Only members that get the frozen shard can help to commit `absorb`. While the two shards change their members, each at its own
- * pace, there may be too few of those.
+ * pace, there may be too few of those. A voter that the right shard has let go would wait in vain, and then help without a copy.
  */
 function isSharedMajority({ state, now }: Turn, left: Raft, right: Raft): boolean {
+  if (![...left.config.voters, ...left.config.outgoing].every(id => isMember(right.config, id))) return false
   const isHeard = (id: ReplicaId): boolean =>
     id === left.id || (left.progress.get(id)?.heardAt ?? -Infinity) > now - state.options.electionTimeoutMs
   return hasQuorum(left.config, { has: id => right.config.voters.includes(id) && isHeard(id) })
