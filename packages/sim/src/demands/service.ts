@@ -9,6 +9,7 @@ import {
 } from '@kvorum/model'
 import type { Cluster } from '../cluster/cluster.js'
 import { MILLISECOND, SECOND, type Micros } from '../determinism/schedule.js'
+import { Failure } from '../invariants/failure.js'
 import { Violation } from '../invariants/violation.js'
 import type { SimNode } from '../node/simNode.js'
 import { keyPrefix, type Area } from '../plan/plan.js'
@@ -64,6 +65,7 @@ export class Service {
     this.#stopped = true
     // Healing renews the connections between members, which requests under way would take for a fault.
     if (faultless === true) schedule.runWhile(() => this.#unanswered > 0, schedule.now + 2 * requestTimeout)
+    if (faultless === true && plan.swarm.cluster.replicas === 0) this.#cluster.nodes.forEach(demandNoSnapshot)
     for (const watcher of this.#watchers) watcher.stop()
   }
 
@@ -229,4 +231,10 @@ class WatchProbe {
       this.#look()
     })
   }
+}
+
+/** While nothing breaks or moves, every member follows splits and merges from its logs. A snapshot of a large shard takes minutes. */
+function demandNoSnapshot({ state, station }: SimNode): void {
+  const snapshots = state?.counters.snapshotsInstalled ?? 0
+  if (snapshots > 0) throw new Failure('a snapshot without a fault', { node: station, snapshots })
 }

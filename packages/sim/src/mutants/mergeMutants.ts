@@ -111,6 +111,13 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/consensus/withheld.js',
     text: 'raft.lost || group',
     replacement: 'group',
+    also: [
+      {
+        file: 'node/dist/store/purge.js',
+        text: 'Infinity : copiedUpTo(group.raft)',
+        replacement: 'Infinity : Infinity',
+      },
+    ],
     profile: 'lastingLoss',
     draw: 14,
     seeds: [2],

@@ -6,6 +6,7 @@ import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
 import { withManyChecks } from './manyChecks.js'
 import {
+  withBusyChains,
   withDetours,
   withHalfJoined,
   withLags,
@@ -148,6 +149,20 @@ export const LAYERED_PROFILES = {
   shiftChanges: { add: withShiftChanges, bases: ['shards', 'moves'] },
   turnover: { add: withTurnover, bases: ['shiftChanges'] },
   mergeChains: { add: withMergeChains, bases: ['shiftChanges', 'shiftChanges', 'turnover'] },
+  busyChains: {
+    add: withBusyChains,
+    bases: [
+      'merges',
+      'resends',
+      'leasedWrites',
+      'shardUsers',
+      'shardQuota',
+      'sharedStreams',
+      'fences',
+      'lines',
+      'lastingLoss',
+    ],
+  },
   manyChecks: { add: withManyChecks, bases: ['beats'] },
   quickMerges: { add: withQuickMerges, bases: ['resends'] },
   fences: { add: withFences, bases: ['shards', 'moves', 'merges', 'busy', 'shardUpgrades'] },

@@ -461,4 +461,5 @@ export const PROFILES = [
   'shiftChanges',
   'turnover',
   'mergeChains',
+  'busyChains',
 ] as const

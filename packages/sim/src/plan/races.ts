@@ -277,6 +277,17 @@ export const withMergeChains: ShardFaults = ({ cluster, faults, ...base }, rando
   },
 })
 
+/** The same under the workload of another profile, and sometimes with five replicas. */
+export const withBusyChains: ShardFaults = (base, random) => {
+  const chains = withMergeChains(withShiftChanges(base, random), random)
+  const nodes = chains.cluster.replicas === 0 && random.chance(0.3) ? 5 : chains.cluster.nodes
+  return {
+    ...chains,
+    cluster: { ...chains.cluster, nodes },
+    workload: { ...base.workload, rate: Math.min(30, base.workload.rate), safetyTime: 10 * SECOND },
+  }
+}
+
 const STRAGGLER_KINDS: readonly StragglerKind[] = ['appends', 'snapshots', 'chunks', 'requests', 'replies']
 
 /** The faults of another profile, while state stores stall and one or two kinds of messages are often late. */

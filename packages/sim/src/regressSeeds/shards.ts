@@ -491,6 +491,7 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     seed: 20034,
     profile: 'turnover',
     draw: 14,
-    found: 'a removed leader waited for ever to hear from a right half that had let it go',
+    found:
+      'a removed leader waited for ever to hear from a right half that had let it go; later, a learner without a state agreed to its promotion',
   },
 ]
