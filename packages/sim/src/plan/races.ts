@@ -281,9 +281,11 @@ export const withMergeChains: ShardFaults = ({ cluster, faults, ...base }, rando
 export const withBusyChains: ShardFaults = (base, random) => {
   const chains = withMergeChains(withShiftChanges(base, random), random)
   const nodes = chains.cluster.replicas === 0 && random.chance(0.3) ? 5 : chains.cluster.nodes
+  // Under a quota, the operator makes room in the first key area only.
+  const { dataGroups } = base.quota === null ? chains.cluster : base.cluster
   return {
     ...chains,
-    cluster: { ...chains.cluster, nodes },
+    cluster: { ...chains.cluster, nodes, dataGroups },
     workload: { ...base.workload, rate: Math.min(30, base.workload.rate), safetyTime: 10 * SECOND },
   }
 }
