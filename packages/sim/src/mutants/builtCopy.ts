@@ -51,8 +51,11 @@ export class BuiltCopy {
 
   /** Runs `act` with the mutant in place, then takes it out again. */
   with<Value>(mutant: Mutant, act: () => Value): Value {
-    const patches: readonly Patch[] = [mutant, ...(mutant.also ?? [])]
-    return patches.reduceRight((inner, patch) => () => this.#patched(mutant.id, patch, inner), act)()
+    return this.withPatches(mutant.id, [mutant, ...(mutant.also ?? [])], act)
+  }
+
+  withPatches<Value>(id: string, patches: readonly Patch[], act: () => Value): Value {
+    return patches.reduceRight((inner, patch) => () => this.#patched(id, patch, inner), act)()
   }
 
   #patched<Value>(id: string, { file, text, replacement }: Patch, act: () => Value): Value {

@@ -45,14 +45,17 @@ function attempt(copy: BuiltCopy, mutant: Mutant, from: number, count: number): 
   return { seed: counts ? seed : null, next: seed + 1, verdict: line[0] }
 }
 
-const isExpected = ({ seeds, breaks }: Mutant, seed: number, verdict: string): boolean =>
+const isExpected = ({ seeds, breaks, also }: Mutant, seed: number, verdict: string): boolean =>
+  also === undefined &&
   breaks !== undefined &&
   seeds.includes(seed) &&
   [':', ' '].some(end => verdict.includes(`: ${breaks}${end}`))
 
-/** Then it shows nothing about the mutant. */
+/** Then it shows nothing about the mutant. The other guards stay off, or the failure might be theirs alone. */
 const failsByItself = (copy: BuiltCopy, mutant: Mutant, seed: number): boolean =>
-  simulate(copy, mutant, seed, 1).includes(' failed at ')
+  copy
+    .withPatches(mutant.id, mutant.also ?? [], () => simulate(copy, mutant, seed, 1))
+    .includes(' failed at ')
 
 function simulate(copy: BuiltCopy, mutant: Mutant, from: number, count: number): string {
   const { profile, draw = USUAL_DRAW, virtualSeconds } = mutant

@@ -103,7 +103,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '(turn.now - left.applying.lacksRightSince)',
     replacement: 'Infinity',
     profile: 'faultless',
-    seeds: [65],
+    seeds: [9],
   },
   {
     id: 'M105',
@@ -155,7 +155,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     replacement: 'Infinity : Infinity',
     profile: 'shiftChanges',
     draw: 14,
-    seeds: [9],
+    seeds: [46],
     test: 'node/dist/test/secondCopy.test.js',
   },
   {
