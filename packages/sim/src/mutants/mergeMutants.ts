@@ -142,9 +142,9 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/store/purge.js',
     text: 'if (group.awaitsRightHalf)',
     replacement: 'if (false)',
-    profile: 'shiftChanges',
+    profile: 'lateShifts',
     draw: 14,
-    seeds: [13],
+    seeds: [5],
     test: 'node/dist/test/secondCopy.test.js',
   },
   {

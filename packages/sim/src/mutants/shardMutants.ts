@@ -384,9 +384,19 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/members/membershipDuty.js',
     text: '&& mayMerge(state, group)',
     replacement: '&& false',
+    // Any merge is proposed and committed, as in older releases. I68 would end the run before the shard is lost.
+    also: [
+      {
+        file: 'node/dist/shards/merging.js',
+        text: '!isSharedMajority(turn, left.raft, right.raft)',
+        replacement: 'false',
+      },
+      { file: 'node/dist/consensus/withheld.js', text: "machine.kind === 'meta' ||", replacement: 'true ||' },
+      { file: 'sim/dist/invariants/copies.js', text: 'left.length >= needed', replacement: 'true' },
+    ],
     profile: 'lastCopies',
     draw: 13,
-    seeds: [61],
+    seeds: [53],
     test: 'node/dist/test/leaving.test.js',
   },
   {
@@ -395,9 +405,9 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'node/dist/members/membershipDuty.js',
     text: '!left.awaitsRightHalf',
     replacement: 'true',
-    profile: 'halfJoined',
+    profile: 'lateShifts',
     draw: 14,
-    seeds: [42],
+    seeds: [33],
   },
   {
     id: 'M90',

@@ -462,4 +462,5 @@ export const PROFILES = [
   'turnover',
   'mergeChains',
   'busyChains',
+  'lateShifts',
 ] as const

@@ -252,7 +252,14 @@ export const withShiftChanges: ShardFaults = (base, random) => {
   }
 }
 
-/** The same, while members come and go. */
+/** The same with more splits than merges. A member comes back just when its shard has left it behind. */
+export const withLateShifts: ShardFaults = ({ cluster, faults, ...base }) => ({
+  ...base,
+  cluster: { ...cluster, splitEvery: SECOND / 2, mergeEvery: SECOND },
+  faults: { ...faults, returnsLate: true },
+})
+
+/** Shift changes while members come and go. */
 export const withTurnover: ShardFaults = base => ({
   ...base,
   cluster: { ...base.cluster, keepsDisks: true, balanced: base.cluster.replicas > 0 },

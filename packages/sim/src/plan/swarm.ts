@@ -202,6 +202,8 @@ export interface FaultOptions {
   readonly lastingLoss?: boolean
   /** See operators/shiftChange.ts. */
   readonly shiftChanges?: boolean
+  /** In a shift change, the second member comes back as soon as its shard has left it behind. */
+  readonly returnsLate?: boolean
   /** A turn of a node takes up to so much longer. Absent: it does not. */
   readonly slowTurnMax?: Micros
   /** Single kinds of messages are late; see node/stragglers.ts. */
