@@ -32,6 +32,7 @@ type Step =
   | 'away'
   | 'splitAndRemove'
   | 'mergeAndRemove'
+  | 'stallAndRemove'
 
 const STEPS: readonly Step[] = [
   'add',
@@ -53,6 +54,7 @@ const STEPS_WHERE_PLACED: readonly Step[] = [...STEPS, 'away', 'away']
 /** Longer than it takes to be replaced as a dead node. */
 const AWAY: readonly [Micros, Micros] = [6 * SECOND, 14 * SECOND]
 
+const STALLS_FOR = 4 * SECOND
 const VOTERS_MAX = 6
 const FOLLOW_EVERY = 200 * MILLISECOND
 
@@ -126,7 +128,8 @@ export class MembersOperator {
 
   #choose(): Step {
     const voters = this.#voters().length
-    const { pairs, removesAfterMerge } = this.#cluster.plan.swarm.cluster
+    const { pairs, removesAfterMerge, removesAfterStall } = this.#cluster.plan.swarm.cluster
+    if (removesAfterStall === true) return this.#latest.members.length < 3 ? 'add' : 'stallAndRemove'
     if (pairs === true && this.#latest.members.length < 2) return 'add'
     if (pairs === true) return removesAfterMerge === true ? 'mergeAndRemove' : 'splitAndRemove'
     if (voters < 3 && this.#random.chance(0.7)) return 'add'
@@ -152,6 +155,9 @@ export class MembersOperator {
         return
       case 'mergeAndRemove':
         this.#mergeAndRemove()
+        return
+      case 'stallAndRemove':
+        this.#stallAndRemove()
         return
       case 'update':
         this.#update()
@@ -298,6 +304,20 @@ export class MembersOperator {
     this.#merger.mergeIntoFirst(this.#newClient())
     const { heartbeatMs } = this.#cluster.plan.swarm.cluster
     this.#later(3 * heartbeatMs * MILLISECOND, () => this.#remove(leader.id))
+  }
+
+  /** The leader of the meta group falls behind with its shards. It has yet to apply a split when it hears of the removal. */
+  #stallAndRemove(): void {
+    const { schedule, faults, plan } = this.#cluster
+    // Healing does not hurry a job that is already waiting for the store.
+    if (schedule.now + STALLS_FOR > plan.warmUp + plan.safetyTime) return
+    const slow = this.#cluster.leaderOf(META_GROUP)
+    const others = this.#voters().filter(({ node }) => node !== slow?.id)
+    if (slow === undefined || others.length < 2 || slow.storeStalledUntil > schedule.now) return
+    slow.storeStalledUntil = schedule.now + STALLS_FOR
+    faults.mark('stalled store')
+    const remove = (): void => this.#later(SECOND / 2, () => this.#remove(this.#random.pick(others).node))
+    this.#later(SECOND, () => this.#splitter.split(remove, this.#newClient()))
   }
 
   /** Of the first shard, if both members vote in it. */

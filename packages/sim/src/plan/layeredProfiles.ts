@@ -17,6 +17,7 @@ import {
   withQuickMerges,
   withShiftChanges,
   withStaleMaps,
+  withStalledSplits,
   withStalledStores,
   withStragglers,
   withTurnover,
@@ -104,6 +105,7 @@ export const LAYERED_PROFILES = {
   staleMaps: { add: withStaleMaps, bases: ['shards', 'moves'] },
   lateReplies: { add: withLateReplies, bases: ['shards'] },
   stalledStores: { add: withStalledStores, bases: ['pairs', 'pairs', 'shards', 'moves'] },
+  stalledSplits: { add: withStalledSplits, bases: ['shards'] },
   halfJoined: { add: withHalfJoined, bases: ['shards', 'pairs'] },
   lastCopies: { add: withLastCopies, bases: ['pairs'] },
   lags: {

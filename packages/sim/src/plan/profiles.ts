@@ -463,4 +463,5 @@ export const PROFILES = [
   'mergeChains',
   'busyChains',
   'lateShifts',
+  'stalledSplits',
 ] as const

@@ -158,6 +158,17 @@ export const withStalledStores: ShardFaults = (base, random) => ({
   },
 })
 
+/** The only stalls are those of the meta group's leader. Each is followed by a split and a removal. */
+export const withStalledSplits: ShardFaults = (swarm, random) => {
+  const { cluster, faults, ...base } = withStalledStores(swarm, random)
+  const changes = { splitEvery: 20 * SECOND, mergeEvery: 20 * SECOND, moveLeaderEvery: SECOND }
+  return {
+    ...base,
+    cluster: { ...cluster, ...changes, nodes: 3, dataGroups: 1, removesAfterStall: true },
+    faults: { ...faults, disk: { ...faults.disk, stall: NEVER } },
+  }
+}
+
 /** A new member gets the snapshots of some groups long before the others, while shards are split and merged and members restart. */
 export const withHalfJoined: ShardFaults = (base, random) => ({
   ...base,

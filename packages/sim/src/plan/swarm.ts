@@ -67,6 +67,8 @@ export interface ClusterOptions {
   readonly pairs?: boolean
   /** With a merge instead. */
   readonly removesAfterMerge?: boolean
+  /** Of three members one is removed after a split, while the store of another is stalled. */
+  readonly removesAfterStall?: boolean
   /** No member that has voted loses its disks. */
   readonly keepsDisks?: boolean
   /** Members are changed through members that run. Otherwise through any machine, so many changes are refused. */
