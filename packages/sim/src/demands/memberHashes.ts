@@ -8,9 +8,7 @@ import type { SimNode } from '../node/simNode.js'
 export function askHashes(cluster: Cluster, nodes: readonly SimNode[], done: () => void): void {
   const group = cluster.dataGroups[0]!
   const hashes = new StoreHashes(nodes.map(({ station }) => station))
-  const truth = cluster.truthOf(group)
-  // An idle shard may be compacted beyond its last change.
-  const revision = Math.max(truth.revision, truth.compacted)
+  const { revision } = cluster.truthOf(group)
   let left = nodes.length
   const ask = (node: SimNode): void => {
     const again = (): void => {

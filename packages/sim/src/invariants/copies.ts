@@ -1,4 +1,4 @@
-import { fromUtf8, rangeContains, type GroupConfig, type KeyRange, type NodeId } from '@kvorum/model'
+import { fromUtf8, rangeContains, type KeyRange, type NodeId } from '@kvorum/model'
 import type { NodeState } from '@kvorum/node'
 import type { SwarmOptions } from '../plan/swarm.js'
 import { check } from './violation.js'
@@ -66,13 +66,10 @@ function copiesOf({ groups, dormant }: NodeState): Copy[] | null {
   for (const { range, machine, raft } of groups.values()) {
     if (range === null || machine.installing) continue
     if (machine.shard === null) return null
-    copies.push({ range: machine.shard.range, voters: raft === null ? 0 : votersOf(raft.config) })
+    copies.push({ range: machine.shard.range, voters: raft?.config.voters.length ?? 0 })
   }
   return copies
 }
-
-/** A shard that is gaining its second voter still has a single one. */
-const votersOf = ({ voters, outgoing }: GroupConfig): number => (outgoing.length === 1 ? 1 : voters.length)
 
 const withKey = (copies: readonly Copy[], key: Uint8Array): Copy[] =>
   copies.filter(({ range }) => rangeContains(range, key))
