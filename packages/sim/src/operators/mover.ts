@@ -77,7 +77,8 @@ export class Mover {
     const nodes = [...come, ...stay].slice(0, placed.nodes.length).sort((a, b) => (a < b ? -1 : 1))
     const { draw, swarm } = this.#cluster.plan
     // A shard with two replicas does not survive the loss of one.
-    if (draw >= 14 && swarm.cluster.replacesDamaged && nodes.length < placed.nodes.length) return null
+    const losesOne = swarm.cluster.replacesDamaged || swarm.faults.lastingLoss === true
+    if (draw >= 14 && losesOne && nodes.length < placed.nodes.length) return null
     const override = swarm.cluster.overridesMoves === true
     return { kind: 'placeShard', group: placed.group, before: placed.nodes, nodes, override }
   }
