@@ -1,4 +1,4 @@
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { groupId, isAbsorb, LEVEL, nodeId, pointRange, utf8 } from '@kvorum/model'
 import { joinAnswer } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
@@ -10,7 +10,7 @@ import { entriesTo, type Matcher } from './heldBack.js'
 import { merge, split, startsAt, untilShards, valuesAt } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { get, pairs, put, reply } from './requests.js'
-import { leadWith, ledByFirst, threeShards, type Led } from './threeShards.js'
+import { leadWith, ledByFirst, threeShards, write, type Led } from './threeShards.js'
 
 /** One member is lost for good at the worst moment, and the other two still have everything. */
 
@@ -175,6 +175,62 @@ t.test('it does so once it has heard nothing of that shard for long', async t =>
   cluster.isLost = () => false
   untilShards(cluster, 2)
   t.equal(valuesAt(other), 'a=left k=right')
+})
+
+/** The other member's store has stalled in the second shard before that was split, so it has no fourth shard. */
+function splitBehindStalledStore(): Led {
+  const led = ledByFirst()
+  const { cluster, leader, other } = led
+  other.storeDelay = 20_000
+  reply(
+    cluster.ask(
+      leader,
+      write({ kind: 'delete', range: { start: utf8('h'), end: utf8('i') }, prevKv: false }),
+    ),
+  )
+  cluster.run(100)
+  other.storeDelay = 1
+  reply(cluster.ask(leader, put('m', 'right')))
+  reply(cluster.ask(leader, split('k')))
+  cluster.until(() => startsAt(leader).length === 4)
+  return led
+}
+
+function mergesOnlyAfterStall(t: Test, { cluster, leader, other, third }: Led, left: number): void {
+  const shards = startsAt(leader).length
+  cluster.isLost = entriesTo(third.id, left)
+  reply(cluster.ask(leader, merge(left, 4)))
+  cluster.run(15_000)
+  t.notOk(other.state.groups.has(groupId(4)), 'the store is still stalled')
+  t.equal(startsAt(leader).length, shards, 'only the leader could apply the merge')
+  cluster.until(() => startsAt(leader).length === shards - 1, 30_000)
+  leader.kill()
+  cluster.isLost = () => false
+  untilShards(cluster, shards - 1)
+  t.equal(valuesAt(other), 'm=right')
+}
+
+t.test('a member whose store is stalled does not give up on the frozen shard', async t => {
+  mergesOnlyAfterStall(t, splitBehindStalledStore(), 2)
+})
+
+t.test('nor if the stall is in a shard that has been merged away since', async t => {
+  const led = splitBehindStalledStore()
+  reply(led.cluster.ask(led.leader, merge(1, 2)))
+  led.cluster.until(() => startsAt(led.leader).length === 3)
+  mergesOnlyAfterStall(t, led, 1)
+})
+
+t.test('a member does not give up on the frozen shard because of a short election there', async t => {
+  const { cluster, leader, other, third } = mergeWithSplitMajority()
+  const { isLost } = cluster
+  cluster.run(10_000)
+  cluster.isLost = (parcel, to) => (to === other.id && isOf(parcel, 2)) || entriesTo(third.id, 1)(parcel, to)
+  cluster.until(() => replica(other, 2).raft!.leader === 0)
+  cluster.run(leader.state.options.electionTimeoutMs)
+  cluster.isLost = isLost
+  cluster.run(1_000)
+  t.same(startsAt(leader), ['', 'h', 'p'])
 })
 
 t.test('a member does not help to commit a merge while its right shard waits for an earlier one', async t => {

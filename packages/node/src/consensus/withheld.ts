@@ -46,6 +46,8 @@ export function takenPart(turn: Turn, group: Group, append: Append): Append | nu
     withheld.since = null
     return append
   }
+  dropPastMerges(group)
+  if (withheld.since !== null && isCatchingUp(turn.state, group)) withheld.since = null
   const count = countTaken(turn, group, append)
   if (count === append.entries.length) return append
   if (withheld.since?.term !== append.term) withheld.since = { term: append.term, at: turn.now }
@@ -54,7 +56,6 @@ export function takenPart(turn: Turn, group: Group, append: Append): Append | nu
 
 function countTaken(turn: Turn, group: Group, { entries, commit, term }: Append): number {
   const raft = group.raft!
-  dropPastMerges(group)
   const holdsUp = (merge: LoggedMerge): boolean =>
     !canAbsorb(turn.state, group, merge) && (merge.index <= commit || !isShutOut(turn, group, merge, term))
   let waits = raft.lost || group.withheld.merges.some(holdsUp)
@@ -96,7 +97,19 @@ function isStuck({ state, now }: Turn, group: Group, term: Term): boolean {
 function isShutOut(turn: Turn, left: Group, { command }: LoggedMerge, term: Term): boolean {
   if (!isStuck(turn, left, term)) return false
   const right = turn.state.groups.get(command.right)?.raft ?? null
-  return right === null || right.leader === 0 || turn.now - right.contactAt >= patienceMs(turn.state)
+  return right === null || turn.now - right.contactAt >= patienceMs(turn.state)
+}
+
+/**
+ * It, or a shard that it absorbs, has committed entries that wait only for this node's store. One may be the split that makes the
+ * right shard, so this time does not count as being stuck. It ends: neither shard gets new entries meanwhile.
+ */
+function isCatchingUp(state: NodeState, group: Group | undefined): boolean {
+  if (group === undefined || group.raft === null || !hasState(group)) return false
+  const { raft, machine, applying, withheld } = group
+  const waitsForOthers = applying.lacksRightSince !== null || (applying.hidden?.worked ?? null) !== null
+  if (machine.applied < raft.commit && !waitsForOthers) return true
+  return withheld.merges.some(({ command }) => isCatchingUp(state, state.groups.get(command.right)))
 }
 
 const patienceMs = ({ options }: NodeState): Millis => STUCK_AFTER * options.electionTimeoutMs

@@ -494,4 +494,11 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     found:
       'a removed leader waited for ever to hear from a right half that had let it go; later, a learner without a state agreed to its promotion',
   },
+  {
+    seed: 126,
+    profile: 'stalledSplits',
+    draw: 14,
+    found:
+      'a follower helped to commit a merge while its stalled store kept it from applying the split before',
+  },
 ]
