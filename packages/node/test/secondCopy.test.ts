@@ -201,8 +201,8 @@ function mergesOnlyAfterStall(t: Test, { cluster, leader, other, third }: Led, l
   cluster.isLost = entriesTo(third.id, left)
   reply(cluster.ask(leader, merge(left, 4)))
   cluster.run(15_000)
-  t.notOk(other.state.groups.has(groupId(4)), 'the store is still stalled')
   t.equal(startsAt(leader).length, shards, 'only the leader could apply the merge')
+  t.notOk(replica(other, 4)?.raft, 'the store is still stalled')
   cluster.until(() => startsAt(leader).length === shards - 1, 30_000)
   leader.kill()
   cluster.isLost = () => false
@@ -220,6 +220,35 @@ t.test('nor if the stall is in a shard that has been merged away since', async t
   led.cluster.until(() => startsAt(led.leader).length === 3)
   mergesOnlyAfterStall(t, led, 1)
 })
+
+/** Stalls the first read of the store that is for exactly these groups. */
+function stallRead(node: MiniNode, groups: readonly number[]): void {
+  const deliver = node.put.bind(node)
+  node.put = (input, delay) => {
+    const isHit = input.kind === 'fetched' && node.state.tasks.get(input.id)?.groups.join() === groups.join()
+    if (isHit) node.put = deliver
+    deliver(input, isHit ? 20_000 : delay)
+  }
+}
+
+const STALLED_READS = { 'is searching its store': [], 'is loading the right shard': [4] }
+
+for (const [name, groups] of Object.entries(STALLED_READS))
+  t.test(`nor if it has restarted and ${name}`, async t => {
+    const led = ledByFirst()
+    const { cluster, leader, other } = led
+    reply(cluster.ask(leader, put('m', 'right')))
+    // Its map lacks the right shard, so only the search can find that.
+    cluster.isLost = entriesTo(other.id, 0)
+    reply(cluster.ask(leader, split('k')))
+    cluster.run(5_000)
+    other.kill()
+    cluster.isLost = () => false
+    stallRead(other, groups)
+    other.restart()
+    cluster.run(500)
+    mergesOnlyAfterStall(t, led, 2)
+  })
 
 t.test('a member does not give up on the frozen shard because of a short election there', async t => {
   const { cluster, leader, other, third } = mergeWithSplitMajority()

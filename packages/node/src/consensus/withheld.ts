@@ -4,12 +4,13 @@ import {
   MalformedError,
   type AbsorbCommand,
   type Entry,
+  type GroupId,
   type Index,
   type Millis,
   type Term,
 } from '@kvorum/model'
 import { decodeConfig, termAt, type Message, type Raft } from '@kvorum/raft'
-import { hasState, isFrozen } from '../state/groupMachine.js'
+import { hasState, isFrozen, isLoaded } from '../state/groupMachine.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 
 /**
@@ -47,7 +48,7 @@ export function takenPart(turn: Turn, group: Group, append: Append): Append | nu
     return append
   }
   dropPastMerges(group)
-  if (withheld.since !== null && isCatchingUp(turn.state, group)) withheld.since = null
+  if (withheld.since !== null && awaitsStore(turn.state, group, append)) withheld.since = null
   const count = countTaken(turn, group, append)
   if (count === append.entries.length) return append
   if (withheld.since?.term !== append.term) withheld.since = { term: append.term, at: turn.now }
@@ -100,16 +101,21 @@ function isShutOut(turn: Turn, left: Group, { command }: LoggedMerge, term: Term
   return right === null || turn.now - right.contactAt >= patienceMs(turn.state)
 }
 
-/**
- * It, or a shard that it absorbs, has committed entries that wait only for this node's store. One may be the split that makes the
- * right shard, so this time does not count as being stuck. It ends: neither shard gets new entries meanwhile.
- */
-function isCatchingUp(state: NodeState, group: Group | undefined): boolean {
-  if (group === undefined || group.raft === null || !hasState(group)) return false
+/** Time spent waiting for this node's own store does not count as being stuck. The wait ends, because none of these shards gets new entries. */
+function awaitsStore(state: NodeState, left: Group, { entries }: Append): boolean {
+  const offered = entries.filter(absorbs).flatMap(entry => mergeOf(entry) ?? [])
+  return isCatchingUp(state, left.id) || offered.some(({ command }) => isCatchingUp(state, command.right))
+}
+
+/** The shard, or one that it absorbs, is being loaded or applies committed entries. One of them may be the split that makes a right shard. */
+function isCatchingUp(state: NodeState, id: GroupId): boolean {
+  const group = state.groups.get(id)
+  if (group === undefined) return state.dormant.search === 'running'
+  if (group.raft === null || !hasState(group)) return !isLoaded(group)
   const { raft, machine, applying, withheld } = group
   const waitsForOthers = applying.lacksRightSince !== null || (applying.hidden?.worked ?? null) !== null
   if (machine.applied < raft.commit && !waitsForOthers) return true
-  return withheld.merges.some(({ command }) => isCatchingUp(state, state.groups.get(command.right)))
+  return withheld.merges.some(({ command }) => isCatchingUp(state, command.right))
 }
 
 const patienceMs = ({ options }: NodeState): Millis => STUCK_AFTER * options.electionTimeoutMs

@@ -1,6 +1,6 @@
 import { rangeContains, rangesOverlap, type GroupId, type KeyRange } from '@kvorum/model'
 import { descriptorOf, routeRanges, type PlacedShard, type ShardMap } from '@kvorum/placement'
-import { hasState } from '../state/groupMachine.js'
+import { hasState, isLoaded } from '../state/groupMachine.js'
 import type { Group, NodeState } from '../state/state.js'
 import { metaOf } from '../state/membership.js'
 
@@ -39,9 +39,6 @@ export const areClaimsKnown = ({ dormant, groups }: NodeState): boolean =>
 /** Also those that moved away have been found: their rows may still have to be cleared. */
 export const mayClaimMore = (state: NodeState): boolean =>
   areClaimsKnown(state) && (state.replicas.marks === 'read' || metaOf(state)?.placement.shards.length === 0)
-
-const isLoaded = ({ machine, range, quarantined }: Group): boolean =>
-  range === null || machine.shard !== null || machine.installing || quarantined !== null
 
 /**
  * Gives a replica that has lost its range all keys that it may have rows of, before these rows are cleared. The map alone

@@ -68,6 +68,10 @@ export const isFrozen = ({ revisions }: GroupMachine): boolean => revisions.tran
 export const hasState = ({ machine, quarantined }: Group): boolean =>
   machine.shard !== null && !machine.installing && quarantined === null
 
+/** False while a shard is being read from the store, after a start. */
+export const isLoaded = ({ machine, range, quarantined }: Group): boolean =>
+  range === null || machine.shard !== null || machine.installing || quarantined !== null
+
 export const shardOfGroup = (group: Group): Machine | null => group.machine.shard
 
 /** Reads what the store remembers; where it remembers nothing, the group begins as the bootstrap says. */
