@@ -169,4 +169,16 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     seeds: [11],
     test: 'node/dist/test/secondCopy.test.js',
   },
+  {
+    id: 'M110',
+    title: 'a follower gives up on the frozen shard while it waits for its own store',
+    file: 'node/dist/consensus/withheld.js',
+    text: '&& awaitsStore(turn.state, group, append)',
+    replacement: '&& false',
+    profile: 'stalledSplits',
+    draw: 14,
+    seeds: [126],
+    test: 'node/dist/test/secondCopy.test.js',
+    breaks: 'I68',
+  },
 ]
