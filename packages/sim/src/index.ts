@@ -53,7 +53,7 @@ export { NO_WITNESS } from './node/witness.js'
 export type { World } from './node/world.js'
 
 export { planRun, type PlanOptions, type RunPlan } from './plan/plan.js'
-export { PROFILES, type ProfileName } from './plan/profiles.js'
+export { PROFILES, type ProfileName } from './plan/profileNames.js'
 export * from './plan/swarm.js'
 export type * from './plan/swarmAccess.js'
 

@@ -6,7 +6,7 @@ import { SHARD_SEEDS } from './regressSeeds/shards.js'
 import { replayFile, shrinkToFile, UsageError } from './scenarioCommands.js'
 import { Coverage } from './cluster/coverage.js'
 import { Trace } from './determinism/trace.js'
-import { PROFILES, type ProfileName } from './plan/profiles.js'
+import { isProfile, PROFILE_PURPOSES, PROFILES, type ProfileName } from './plan/profileNames.js'
 import { SECOND } from './determinism/schedule.js'
 import { DRAWS, NEWEST_DRAW, type Draw } from './plan/swarm.js'
 
@@ -17,8 +17,8 @@ import { DRAWS, NEWEST_DRAW, type Draw } from './plan/swarm.js'
 const USAGE = `Usage: npm run sim -- [--seeds N] [--from S] | --seed S | --kept | --replay FILE
   --kept                the seeds that once found a defect, each with its profile and draw
   --virtual-seconds X   length of the phase with faults
-  --profile NAME        ${PROFILES.join(', ')}
-                        (several, with commas between them: each seed runs in each of them)
+  --profile NAME        the faults to focus on (default: swarm); with a comma-separated list, each seed runs in each
+  --profiles            list the profiles and what they do
   --draw N              only what draws up to N knew: a seed stays the run it was (default: ${NEWEST_DRAW})
   --shrink FILE         with --seed: write the smallest scenario that still fails to a new file
   --replay FILE         run such a scenario
@@ -31,7 +31,15 @@ interface Run {
   readonly draw: Draw
 }
 
-const isProfile = (name: string): name is ProfileName => PROFILES.some(profile => profile === name)
+function profileNamed(name: string): ProfileName {
+  if (!isProfile(name)) throw new UsageError(`there is no profile "${name}"; --profiles lists them`)
+  return name
+}
+
+function listProfiles(): void {
+  const width = Math.max(...PROFILES.map(name => name.length))
+  for (const name of PROFILES) console.log(`${name.padEnd(width)}  ${PROFILE_PURPOSES[name]}`)
+}
 
 function main(): number {
   const { values } = parseArgs({
@@ -42,6 +50,7 @@ function main(): number {
       kept: { type: 'boolean', default: false },
       'virtual-seconds': { type: 'string' },
       profile: { type: 'string', default: 'swarm' },
+      profiles: { type: 'boolean', default: false },
       draw: { type: 'string', default: String(NEWEST_DRAW) },
       shrink: { type: 'string' },
       replay: { type: 'string' },
@@ -50,14 +59,17 @@ function main(): number {
       help: { type: 'boolean', default: false },
     },
   })
+  if (values.profiles) {
+    listProfiles()
+    return 0
+  }
   const from = Number(values.seed ?? values.from)
   const seeds = values.seed === undefined ? Number(values.seeds) : 1
   const seconds = values['virtual-seconds']
-  const profiles = values.profile.split(',')
+  const profiles = values.profile.split(',').map(profileNamed)
   const draw = DRAWS.find(one => String(one) === values.draw)
   if (
     values.help ||
-    !profiles.every(isProfile) ||
     draw === undefined ||
     !Number.isSafeInteger(from) ||
     !Number.isSafeInteger(seeds) ||

@@ -1,4 +1,4 @@
-import type { ProfileName } from '../plan/profiles.js'
+import type { ProfileName } from '../plan/profileNames.js'
 import type { Draw } from '../plan/swarm.js'
 
 export interface Patch {

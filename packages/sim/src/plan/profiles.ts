@@ -2,6 +2,7 @@ import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
 import { isLayered, LAYERED_PROFILES } from './layeredProfiles.js'
+import type { ProfileName } from './profileNames.js'
 import {
   NEVER,
   SOUND_DISK,
@@ -16,12 +17,6 @@ import {
   type WorkloadOptions,
 } from './swarm.js'
 import { drawSomeUpkeep } from './swarmUpkeep.js'
-
-/**
- * Which faults a run concentrates on. `swarm` is the draw as it is; the others make one kind of mistake likely
- * within a short run, for the mutants that need it.
- */
-export type ProfileName = (typeof PROFILES)[number]
 
 const CALM: FaultOptions = {
   links: CALM_LINK,
@@ -397,71 +392,3 @@ export function applyProfile(
       }
   }
 }
-
-export const PROFILES = [
-  'swarm',
-  'calm',
-  'elections',
-  'powerLoss',
-  'fullDisks',
-  'partitions',
-  'delays',
-  'bitRot',
-  'rowRot',
-  'members',
-  'beats',
-  'shards',
-  'moves',
-  'deposed',
-  'upgrades',
-  'upkeep',
-  'links',
-  'blackouts',
-  'sessions',
-  'shardDisks',
-  'shardClocks',
-  'shardUpgrades',
-  'stalls',
-  'overload',
-  'merges',
-  'pairs',
-  'pairMerges',
-  'resends',
-  'expiries',
-  'slowStores',
-  'shortLogs',
-  'catchUps',
-  'faultless',
-  'busy',
-  'handovers',
-  'fewReplicas',
-  'shardUsers',
-  'shardQuota',
-  'crowds',
-  'hotShards',
-  'laggards',
-  'fences',
-  'cachedScans',
-  'sharedStreams',
-  'tightMemory',
-  'lines',
-  'leasedWrites',
-  'stragglers',
-  'detours',
-  'staleMaps',
-  'lateReplies',
-  'stalledStores',
-  'halfJoined',
-  'lastCopies',
-  'quickMerges',
-  'lags',
-  'filling',
-  'manyChecks',
-  'lastingLoss',
-  'shiftChanges',
-  'turnover',
-  'mergeChains',
-  'busyChains',
-  'lateShifts',
-  'stalledSplits',
-] as const

@@ -1,4 +1,4 @@
-import type { ProfileName } from '../plan/profiles.js'
+import type { ProfileName } from '../plan/profileNames.js'
 import type { Draw } from '../plan/swarm.js'
 
 /** Runs that once found something. They are replayed for ever, although a changed draw may make others of them. */

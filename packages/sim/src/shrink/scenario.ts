@@ -1,5 +1,5 @@
 import type { PlanOptions, Strike } from '../plan/plan.js'
-import { PROFILES } from '../plan/profiles.js'
+import { PROFILES } from '../plan/profileNames.js'
 import { SIMPLIFICATIONS } from '../plan/simplifications.js'
 import { DRAWS } from '../plan/swarm.js'
 

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { PROFILES } from '@kvorum/sim'
 
 /**
  * Whole clusters from seeds, as `npm run sim` runs them: in processes of their own, so that neither coverage nor
@@ -51,4 +52,14 @@ t.test('another seed leaves another trace, and misuse has status 2', async t => 
     sim('--seed', seed, '--virtual-seconds', '1').lines.at(-1)?.split(' ').at(-1)
   t.not(trace('501'), trace('502'))
   t.equal(sim('--seed', 'x').status, 2)
+})
+
+t.test('the profiles are listed, and an unknown one is refused', async t => {
+  const { status, lines } = sim('--profiles')
+  t.equal(status, 0)
+  t.same(
+    lines.map(line => /^(\w+) +[A-Z]/.exec(line)?.[1]),
+    PROFILES,
+  )
+  t.same(sim('--profile', 'shards,toString'), { status: 2, lines: [''] })
 })
