@@ -206,6 +206,27 @@ void t.test('a revoke that found no keys shows the revision of whoever took the 
   t.same(kinds([first, { ...revoked, call: removed.call }, removed], truth), [])
 })
 
+void t.test('that may be a delete whose outcome is unknown, but not the end of the lease', async t => {
+  const lease = leaseId(5n)
+  const { history, truth } = sequence(write(put('a', '1', { lease })), remove('a'), read(range(key('a'))), {
+    kind: 'leaseRevoke',
+    lease,
+  })
+  const [first, removed, seen, revoked] = history as [KvOperation, KvOperation, KvOperation, KvOperation]
+  const lost = { ...removed, outcome: 'unknown', return: Infinity, result: null } as const
+  const lostRevoke = { ...lost, id: 8, op: revoked.op }
+  t.same(kinds([first, lost, seen, revoked], truth), [])
+  t.same(kinds([first, lostRevoke, lost, seen, revoked], truth), [])
+  const revokedTwice = ['real-time order', 'read of the future']
+  t.same(kinds([first, seen, revoked], truth), revokedTwice, 'the lease had expired')
+  t.same(kinds([first, lostRevoke, seen, revoked], truth), revokedTwice, 'it had been revoked')
+  t.same(
+    kinds([first, seen, { ...lost, call: revoked.call }, revoked], truth),
+    revokedTwice,
+    'a later delete',
+  )
+})
+
 function generateKv(
   random: Random,
   operations: number,

@@ -40,10 +40,15 @@ export function checkRevisionOrder(
   for (const operation of answered)
     found.push(...checkAnswer(operation, truth, owners, options.gaps === true))
   // Last: a revoke that found no keys shows the revision of another write, which may have taken the lease's last key.
-  for (const operation of answered) claimRevoke(operation, truth, owners)
+  const shown = returnedBefore(history)
+  const revokes = answered.filter(operation => showsEndOfLease(operation, truth))
+  const late = revokes.filter(({ id, result }) => shown.get(id)! >= result!.revision)
+  for (const revoke of revokes) if (!late.includes(revoke)) claim(revoke, owners)
   found.push(...checkRefused(history, truth))
   const bounds = returnedBefore(history.filter(operation => !mayBeOld(operation.op)))
-  found.push(...attribute(history, truth, owners, returnedBefore(history)))
+  found.push(...attribute(history, truth, owners, shown, new Set(late.map(({ result }) => result!.revision))))
+  // Its lease still existed. Unless a write with an unknown outcome took the keys, the revoke did so before it was called.
+  for (const revoke of late) claim(revoke, owners)
   found.push(...checkRealTime(history, truth, owners, bounds))
   if (options.monotonicReads) found.push(...checkMonotonicReads(history))
   return found
@@ -97,16 +102,17 @@ function checkAnswer(
     : anomaly('lost write', `revision ${revision} holds something else or nothing`)
 }
 
-function claimRevoke(operation: KvOperation, truth: Truth, owners: Map<Revision, KvOperation>): void {
-  if (operation.op.kind !== 'leaseRevoke') return
-  const { revision } = operation.result!
-  const change = truth.events(revision)
-  // A revoke that found no keys writes nothing; then its header is some other write's revision.
-  const mine = change !== null && leaseOf(change.events) === lease(operation)
-  if (mine && !owners.has(revision)) owners.set(revision, operation)
+/** A revoke that found no keys writes nothing; then its header is some other write's revision. */
+function showsEndOfLease(operation: KvOperation, truth: Truth): boolean {
+  if (operation.op.kind !== 'leaseRevoke') return false
+  const change = truth.events(operation.result!.revision)
+  return change !== null && leaseOf(change.events) === operation.op.lease
 }
 
-const lease = ({ op }: KvOperation): bigint | null => (op.kind === 'leaseRevoke' ? op.lease : null)
+function claim(revoke: KvOperation, owners: Map<Revision, KvOperation>): void {
+  const { revision } = revoke.result!
+  if (!owners.has(revision)) owners.set(revision, revoke)
+}
 
 /** The one lease that all these events detach keys from; null if they are anything else than its end. */
 function leaseOf(events: readonly WatchEvent[]): bigint | null {
@@ -143,15 +149,17 @@ function putValues(op: Op): string[] {
 
 /**
  * Gives every revision nobody was told of to a request whose outcome nobody knows. `bounds`: what any answer, a stale
- * one too, had shown before a request was sent is not that request's.
+ * one too, had shown before a request was sent is not that request's. `outlived`: revisions that ended no lease, as a later revoke found it.
  */
 function attribute(
   history: KvHistory,
   truth: Truth,
   owners: Map<Revision, KvOperation>,
   bounds: ReadonlyMap<number, Revision>,
+  outlived: ReadonlySet<Revision>,
 ): Anomaly[] {
   const open = history.filter(operation => operation.outcome === 'unknown' && operation.op.kind !== 'read')
+  const writes = open.filter(({ op }) => op.kind === 'write')
   const byPut = new Map(
     open.flatMap(one =>
       one.op.kind === 'write' ? putValues(one.op.op).map(put => [put, one] as const) : [],
@@ -163,7 +171,8 @@ function attribute(
     orphans.map(({ revision, events }) => {
       const put = events.find(event => event.kind === 'put')
       const named = put === undefined ? undefined : byPut.get(putKey(put.kv.key, put.kv.value))
-      const candidates = put === undefined ? open : named === undefined ? [] : [named]
+      const removers = outlived.has(revision) ? writes : open
+      const candidates = put === undefined ? removers : named === undefined ? [] : [named]
       return [revision, candidates.filter(operation => explains(operation, truth, revision, events))]
     }),
   )
@@ -171,7 +180,8 @@ function attribute(
     fitting.get(revision)!.filter(operation => bounds.get(operation.id)! < revision),
   )
   // The end of a lease needs no client, so it comes last.
-  const ends = (change: RevisionEvents): number => Number(leaseOf(change.events) !== null)
+  const ends = (change: RevisionEvents): number =>
+    Number(leaseOf(change.events) !== null && !outlived.has(change.revision))
   for (const { revision, events } of orphans.toSorted((a, b) => ends(a) - ends(b))) {
     if (matching.add(revision) || leaseOf(events) !== null) continue
     const late = fitting.get(revision)!.map(operation => operation.id)

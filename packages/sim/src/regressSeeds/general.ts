@@ -202,4 +202,10 @@ export const GENERAL_SEEDS: readonly RegressSeed[] = [
     found:
       'a wiped member kept running, because every refusal went through another member that had refused it too',
   },
+  {
+    seed: 36001,
+    profile: 'fullDisks',
+    draw: 14,
+    found: 'the checker took an unanswered delete of the last key of a lease for the work of a later revoke',
+  },
 ]
