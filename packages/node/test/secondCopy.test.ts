@@ -1,5 +1,14 @@
 import t, { type Test } from 'tap'
-import { groupId, isAbsorb, LEVEL, nodeId, pointRange, utf8 } from '@kvorum/model'
+import {
+  groupId,
+  isAbsorb,
+  LEVEL,
+  nodeId,
+  pointRange,
+  toKeyString,
+  utf8,
+  type StoreAnswer,
+} from '@kvorum/model'
 import { joinAnswer } from '@kvorum/node'
 import { encodeMetaCommand, NO_INCARNATION, type MetaCommand } from '@kvorum/placement'
 import type { Message } from '@kvorum/raft'
@@ -177,17 +186,15 @@ t.test('it does so once it has heard nothing of that shard for long', async t =>
   t.equal(valuesAt(other), 'a=left k=right')
 })
 
+const DELETE_A = write({ kind: 'delete', range: { start: utf8('a'), end: utf8('b') }, prevKv: false })
+const DELETE_H = write({ kind: 'delete', range: { start: utf8('h'), end: utf8('i') }, prevKv: false })
+
 /** The other member's store has stalled in the second shard before that was split, so it has no fourth shard. */
 function splitBehindStalledStore(): Led {
   const led = ledByFirst()
   const { cluster, leader, other } = led
   other.storeDelay = 20_000
-  reply(
-    cluster.ask(
-      leader,
-      write({ kind: 'delete', range: { start: utf8('h'), end: utf8('i') }, prevKv: false }),
-    ),
-  )
+  reply(cluster.ask(leader, DELETE_H))
   cluster.run(100)
   other.storeDelay = 1
   reply(cluster.ask(leader, put('m', 'right')))
@@ -222,10 +229,17 @@ t.test('nor if the stall is in a shard that has been merged away since', async t
 })
 
 /** Stalls the first read of the store that is for exactly these groups. */
-function stallRead(node: MiniNode, groups: readonly number[]): void {
+function stallRead(
+  node: MiniNode,
+  groups: readonly number[],
+  when: (answer: StoreAnswer) => boolean = () => true,
+): void {
   const deliver = node.put.bind(node)
   node.put = (input, delay) => {
-    const isHit = input.kind === 'fetched' && node.state.tasks.get(input.id)?.groups.join() === groups.join()
+    const isHit =
+      input.kind === 'fetched' &&
+      node.state.tasks.get(input.id)?.groups.join() === groups.join() &&
+      when(input.answer)
     if (isHit) node.put = deliver
     deliver(input, isHit ? 20_000 : delay)
   }
@@ -249,6 +263,63 @@ for (const [name, groups] of Object.entries(STALLED_READS))
     cluster.run(500)
     mergesOnlyAfterStall(t, led, 2)
   })
+
+/** The other member skips a split by a snapshot, and hears nothing of the fourth shard. */
+function splitSkippedBySnapshot(options: MiniOptions = {}): Led {
+  const led = ledByFirst({ ...SHORT_LOG, ...options })
+  const { cluster, leader, other } = led
+  reply(cluster.ask(leader, put('m', 'right')))
+  cluster.isLost = (parcel, to) => to === other.id && (isOf(parcel, 2) || isOf(parcel, 4))
+  reply(cluster.ask(leader, split('k')))
+  cluster.until(() => startsAt(leader).length === 4)
+  for (let round = 0; round < 30; round++) reply(cluster.ask(leader, DELETE_H))
+  cluster.run(50)
+  cluster.isLost = (parcel, to) => to === other.id && isOf(parcel, 4)
+  cluster.until(() => replica(other, 2).machine.shard?.epoch === 2)
+  cluster.run(500)
+  return led
+}
+
+t.test('nor if it cannot open the right shard before it has loaded another', async t => {
+  const led = splitSkippedBySnapshot()
+  const { cluster, other } = led
+  other.kill()
+  cluster.isLost = () => false
+  stallRead(other, [3])
+  other.restart()
+  cluster.run(500)
+  mergesOnlyAfterStall(t, led, 2)
+})
+
+t.test('nor if it is still looking up which replicas have moved away', async t => {
+  const led = splitSkippedBySnapshot({ replicas: 3 })
+  const { cluster, other } = led
+  other.kill()
+  cluster.isLost = () => false
+  stallRead(other, [0], () => other.state.replicas.marks === 'reading')
+  other.restart()
+  cluster.run(500)
+  mergesOnlyAfterStall(t, led, 2)
+})
+
+t.test('nor if it is still deleting an old replica of the same keys', async t => {
+  const led = ledByFirst(SHORT_LOG)
+  const { cluster, leader, other } = led
+  reply(cluster.ask(leader, put('m', 'right')))
+  cluster.isLost = (parcel, to) => to === other.id && (isOf(parcel, 1) || isOf(parcel, 2))
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.until(() => startsAt(leader).length === 2)
+  reply(cluster.ask(leader, split('h')))
+  cluster.until(() => startsAt(leader).length === 3)
+  for (let round = 0; round < 30; round++) reply(cluster.ask(leader, DELETE_A))
+  cluster.run(50)
+  stallRead(other, [], ({ pages }) =>
+    pages.some(({ rows }) => rows.some(({ key }) => toKeyString(key).startsWith('Cm'))),
+  )
+  cluster.isLost = () => false
+  cluster.until(() => replica(other, 1).machine.shard?.epoch === 3)
+  mergesOnlyAfterStall(t, led, 1)
+})
 
 t.test('a member does not give up on the frozen shard because of a short election there', async t => {
   const { cluster, leader, other, third } = mergeWithSplitMajority()

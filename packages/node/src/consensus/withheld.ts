@@ -10,7 +10,7 @@ import {
   type Term,
 } from '@kvorum/model'
 import { decodeConfig, termAt, type Message, type Raft } from '@kvorum/raft'
-import { hasState, isFrozen, isLoaded } from '../state/groupMachine.js'
+import { areClaimsKnown, hasState, isFrozen, isLoaded } from '../state/groupMachine.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 
 /**
@@ -110,12 +110,22 @@ function awaitsStore(state: NodeState, left: Group, { entries }: Append): boolea
 /** The shard, or one that it absorbs, is being loaded or applies committed entries. One of them may be the split that makes a right shard. */
 function isCatchingUp(state: NodeState, id: GroupId): boolean {
   const group = state.groups.get(id)
-  if (group === undefined) return state.dormant.search === 'running'
+  if (group === undefined) return delaysOpening(state)
   if (group.raft === null || !hasState(group)) return !isLoaded(group)
   const { raft, machine, applying, withheld } = group
   const waitsForOthers = applying.lacksRightSince !== null || (applying.hidden?.worked ?? null) !== null
   if (machine.applied < raft.commit && !waitsForOthers) return true
   return withheld.merges.some(({ command }) => isCatchingUp(state, command.right))
+}
+
+/** A missing replica is opened only after the node has read what its store holds, and has deleted the old rows of its keys. */
+function delaysOpening(state: NodeState): boolean {
+  const { marks, retired } = state.replicas
+  return (
+    !areClaimsKnown(state) ||
+    marks === 'reading' ||
+    [...retired.values()].some(({ phase }) => phase === 'clearing')
+  )
 }
 
 const patienceMs = ({ options }: NodeState): Millis => STUCK_AFTER * options.electionTimeoutMs

@@ -5,13 +5,12 @@ import { callMoved } from '../calls/moved.js'
 import { stepGroup } from '../consensus/consensus.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
-import { hasState, isFrozen } from '../state/groupMachine.js'
+import { areClaimsKnown, hasState, isFrozen } from '../state/groupMachine.js'
 import { isAbsorbed, leads, metaOf, nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, type Group, type NodeState, type Turn } from '../state/state.js'
 import { dropTasks } from '../store/tasks.js'
 import { restartMerged } from '../watch/merged.js'
 import { dissolve } from './absorbed.js'
-import { areClaimsKnown } from './claims.js'
 
 /**
  * In election timeouts. A member that is only a moment behind should not need a snapshot of both shards, so the leader of the right

@@ -3,7 +3,7 @@ import { beginInstall, finishInstall, overlayPut, unmarkRetired } from '@kvorum/
 import { MERGES_FROM_LEVEL } from '@kvorum/placement'
 import { termAt } from '@kvorum/raft'
 import { termIn } from '../consensus/startRaft.js'
-import { hasState } from '../state/groupMachine.js'
+import { areClaimsKnown, hasState } from '../state/groupMachine.js'
 import { isAbsorbed, levelInUse, metaOf } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { RecoveredGroup } from '../state/types.js'
@@ -11,7 +11,7 @@ import { clearRows } from '../store/clearRows.js'
 import { afterNextSync } from '../store/flush.js'
 import { stopBorrowing } from '../transactions/lending.js'
 import { restartMerged } from '../watch/merged.js'
-import { areClaimsKnown, isServedByOther, keysToClear, NO_KEYS } from './claims.js'
+import { isServedByOther, keysToClear, NO_KEYS } from './claims.js'
 import { closeReplica } from './replicas.js'
 
 /** Removes what this node still has of shards that were merged into others. Part of the duties. */

@@ -1,6 +1,6 @@
 import { rangeContains, rangesOverlap, type GroupId, type KeyRange } from '@kvorum/model'
 import { descriptorOf, routeRanges, type PlacedShard, type ShardMap } from '@kvorum/placement'
-import { hasState, isLoaded } from '../state/groupMachine.js'
+import { areClaimsKnown, hasState } from '../state/groupMachine.js'
 import type { Group, NodeState } from '../state/state.js'
 import { metaOf } from '../state/membership.js'
 
@@ -31,10 +31,6 @@ export const isServedByOther = ({ groups }: NodeState, range: KeyRange, besides:
 /** Older releases could leave a mark in the store that names keys which have gone to another replica since. */
 export const keysToClear = (state: NodeState, range: KeyRange, group: GroupId): KeyRange =>
   isServedByOther(state, range, group) ? NO_KEYS : range
-
-/** Every replica in the store has been found and loaded. */
-export const areClaimsKnown = ({ dormant, groups }: NodeState): boolean =>
-  dormant.search !== 'running' && [...groups.values()].every(isLoaded)
 
 /** Also those that moved away have been found: their rows may still have to be cleared. */
 export const mayClaimMore = (state: NodeState): boolean =>

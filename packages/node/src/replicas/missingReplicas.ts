@@ -1,11 +1,11 @@
 import { META_GROUP, type GroupId } from '@kvorum/model'
 import { placedShard, type MetaState } from '@kvorum/placement'
 import { startRaft } from '../consensus/startRaft.js'
-import { waitForSnapshot } from '../state/groupMachine.js'
+import { areClaimsKnown, waitForSnapshot } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { createShardHub } from '../watch/hub.js'
-import { areClaimsKnown, isStillListed, NO_KEYS, takenShards } from './claims.js'
+import { isStillListed, NO_KEYS, takenShards } from './claims.js'
 import { takeDormant } from './dormant.js'
 import { emptyGroup, failsClosed } from './groups.js'
 

@@ -1,10 +1,9 @@
 import { rangeCovers, type GroupId } from '@kvorum/model'
 import { SPLIT_BASE } from '@kvorum/machine'
 import { descriptorOf, placedShard, type ShardDescriptor } from '@kvorum/placement'
-import { hasState } from '../state/groupMachine.js'
+import { areClaimsKnown, hasState } from '../state/groupMachine.js'
 import { metaOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
-import { areClaimsKnown } from './claims.js'
 
 /**
  * A split is committed by replicas that have it in their logs, and some may not have applied it. Until a majority has the right

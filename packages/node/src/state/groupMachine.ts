@@ -72,6 +72,10 @@ export const hasState = ({ machine, quarantined }: Group): boolean =>
 export const isLoaded = ({ machine, range, quarantined }: Group): boolean =>
   range === null || machine.shard !== null || machine.installing || quarantined !== null
 
+/** Every replica in the store has been found and loaded. */
+export const areClaimsKnown = ({ dormant, groups }: NodeState): boolean =>
+  dormant.search !== 'running' && [...groups.values()].every(isLoaded)
+
 export const shardOfGroup = (group: Group): Machine | null => group.machine.shard
 
 /** Reads what the store remembers; where it remembers nothing, the group begins as the bootstrap says. */
