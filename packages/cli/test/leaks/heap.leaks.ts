@@ -8,6 +8,7 @@ import { Cluster } from '../process/cluster.js'
 import { holds } from '../process/until.js'
 import { readCensus } from './census.js'
 import { CLIENT_CHORES, HTTP_CHORES, OPERATOR_CHORES, type Chore, type Place } from './chores.js'
+import { runFinalizers } from './finalizers.js'
 
 /** The same work is done in three rounds. Whatever holds more objects after each of them is a leak. */
 
@@ -84,6 +85,7 @@ async function tidyUp({ db, raw }: Place): Promise<void> {
 }
 
 async function saveHeaps(cluster: Cluster, round: number): Promise<void> {
+  await runFinalizers()
   for (const { pid } of cluster.nodes) process.kill(pid!, 'SIGUSR2')
   writeHeapSnapshot(fileOf(cluster, 'client', round))
   for (const { plan } of cluster.nodes) {
