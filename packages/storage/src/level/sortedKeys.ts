@@ -29,24 +29,40 @@ export class SortedKeys {
     const prefix = this.#prefix
     if (!key.startsWith(prefix)) return key < prefix ? 0 : this.count
     const head = headOf(key, prefix.length)
+    // What `key` shares with one key below it and one above, it shares with all keys between those two.
+    let sharedBelow = prefix.length
+    let sharedAbove = prefix.length
     let low = 0
     for (let high = this.count; low < high;) {
       const middle = (low + high) >>> 1
-      const other = this.#heads[middle]!
-      if (other < head || (other === head && this.#isBefore(middle, key))) low = middle + 1
+      let order = this.#heads[middle]! - head
+      if (order === 0) {
+        const shared = this.#sharedLength(middle, key, Math.min(sharedBelow, sharedAbove))
+        order = this.#orderAt(middle, key, shared)
+        if (order < 0) sharedBelow = shared
+        else sharedAbove = shared
+      }
+      if (order < 0) low = middle + 1
       else high = middle
     }
     return low
   }
 
-  #isBefore(position: number, key: KeyString): boolean {
+  /** The first `known` bytes are not compared again. */
+  #sharedLength(position: number, key: KeyString, known: number): number {
+    const start = this.#starts[position]!
+    const end = Math.min(this.#starts[position + 1]! - start, key.length)
+    let at = known
+    while (at < end && this.#all.charCodeAt(start + at) === key.charCodeAt(at)) at++
+    return at
+  }
+
+  /** Negative if the key at `position` is before `key`. They first differ, or one of them ends, at `at`. */
+  #orderAt(position: number, key: KeyString, at: number): number {
     const start = this.#starts[position]!
     const length = this.#starts[position + 1]! - start
-    for (let at = this.#prefix.length; at < length && at < key.length; at++) {
-      const order = this.#all.charCodeAt(start + at) - key.charCodeAt(at)
-      if (order !== 0) return order < 0
-    }
-    return length < key.length
+    if (at === length || at === key.length) return length - key.length
+    return this.#all.charCodeAt(start + at) - key.charCodeAt(at)
   }
 }
 
