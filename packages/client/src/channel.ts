@@ -1,6 +1,6 @@
+import type { SessionTag } from '@kvorum/model'
 import type { Init } from '@kvorum/protocol'
 import type { CallKind } from './classify.js'
-import type { Headers } from './headers.js'
 import type { Method } from './method.js'
 import { checkNames } from './optionNames.js'
 import type { CallOptions, Settings } from './options.js'
@@ -9,8 +9,8 @@ import type { OpenStream, StreamUse } from './transport.js'
 /** What calls hand down: those of a program, and what only reads have. */
 export interface CarriedOptions extends CallOptions {
   readonly maxAgeMs?: number
-  /** Sent beside the request. */
-  readonly headers?: Headers
+  /** Which write of which session it is. */
+  readonly session?: SessionTag
   /** An earlier attempt at this write may have been applied. The response is then the one from that time. */
   readonly mayBeReplay?: boolean
   /** The caller finds out by itself what became of a write that got no response. */

@@ -1,4 +1,5 @@
 import { Metadata } from '@grpc/grpc-js'
+import type { SessionTag } from '@kvorum/model'
 
 /** What goes with a call besides its request: the token, a session, a trace. Names are in lower case. */
 export type Headers = Readonly<Record<string, string>>
@@ -18,6 +19,11 @@ export function metadataOf(headers: Headers): Metadata {
 export function joined(some: Headers, others: Headers): Headers {
   if (some === NO_HEADERS) return others
   return others === NO_HEADERS ? some : { ...some, ...others }
+}
+
+export function withSession(headers: Headers, tag: SessionTag | null): Headers {
+  if (tag === null) return headers
+  return joined(headers, { 'kvorum-session': `${tag.session}:${tag.sequence}:${tag.acknowledgedBelow}` })
 }
 
 const PRINTABLE_ASCII = /^[ -~]*$/

@@ -1,7 +1,8 @@
 import { status } from '@grpc/grpc-js'
+import type { SessionTag } from '@kvorum/model'
 import type { CallKind } from './classify.js'
 import type { Target } from './endpoint.js'
-import { metadataOf, type Headers } from './headers.js'
+import { metadataOf, withSession, type Headers } from './headers.js'
 import type { Method } from './method.js'
 import type { PendingCall } from './pendingCalls.js'
 import { serviceError } from './pipe/pipe.js'
@@ -15,6 +16,8 @@ export interface Attempt<Response> {
   readonly method: Method<never, Response>
   readonly message: Buffer
   readonly headers: Headers
+  /** Null: it is no write of a session. */
+  readonly session: SessionTag | null
   readonly timeoutMs: number
   readonly kind: CallKind
 }
@@ -37,10 +40,10 @@ type Answered<Response> = (error: Error | null, response?: Response) => void
 
 /** Null: there is none that takes it. */
 function inPipe<Response>(attempt: Attempt<Response>, answered: Answered<Response>): (() => void) | null {
-  const { way, method, message, headers, timeoutMs } = attempt
+  const { way, method, message, headers } = attempt
   const found = way?.pipeFor(method.path, message, headers) ?? null
   if (found === null) return null
-  return found.pipe.call(found.method, message, headers, timeoutMs, (error, bytes) => {
+  return found.pipe.call(found.method, attempt, (error, bytes) => {
     if (error !== null) return answered(error)
     let response: Response
     try {
@@ -56,14 +59,14 @@ function inPipe<Response>(attempt: Attempt<Response>, answered: Answered<Respons
 const same = (bytes: Buffer): Buffer => bytes
 
 function alone<Response>(attempt: Attempt<Response>, answered: Answered<Response>): () => void {
-  const { endpoint, method, message, headers, timeoutMs } = attempt
+  const { endpoint, method, message, headers, session, timeoutMs } = attempt
   const options = { deadline: endpoint.deadlineIn(timeoutMs) }
   const call = endpoint.client.makeUnaryRequest(
     method.path,
     same,
     method.decode,
     message,
-    metadataOf(headers),
+    metadataOf(withSession(headers, session)),
     options,
     answered,
   )

@@ -9,7 +9,7 @@ import { Session } from './credentials.js'
 import type { Target } from './endpoint.js'
 import type { Endpoints } from './endpoints.js'
 import { closedError, KvorumError, notConnected } from './error.js'
-import { joined, metadataOf, NO_HEADERS, tokenIn, type Headers } from './headers.js'
+import { metadataOf, NO_HEADERS, tokenIn, type Headers } from './headers.js'
 import { isPromise } from './isPromise.js'
 import { follow, unfollow, type Follower } from './linkedSignal.js'
 import { METHODS, type Method } from './method.js'
@@ -160,7 +160,10 @@ export class Transport {
         try {
           const timeoutMs = attempts.leftMs()
           const message = method.encode(request)
-          return await send({ endpoint, way: null, method, message, headers, timeoutMs, kind }, call)
+          return await send(
+            { endpoint, way: null, method, message, headers, session: null, timeoutMs, kind },
+            call,
+          )
         } catch (error) {
           if (!isServiceError(error)) throw error
           if (isRetry || !refusesToken(error.details) || !this.#session.renew(headers))
@@ -253,7 +256,7 @@ export class Transport {
   ): Promise<Response> {
     const message = method.encode(request)
     const attempts = new Attempts(this.settings, options)
-    const others = joined(route?.headers ?? NO_HEADERS, options.headers ?? NO_HEADERS)
+    const others = route?.headers ?? NO_HEADERS
     for (;;) {
       let sent: (Attempt<Response> & Asked) | null = null
       try {
@@ -270,6 +273,7 @@ export class Transport {
           method,
           message,
           headers,
+          session: options.session ?? null,
           timeoutMs: attempts.timeoutMs(kind),
           kind,
           wasLearner,
@@ -319,7 +323,16 @@ export class Transport {
     const timeoutMs = settings.attemptTimeoutMs
     const headers = NO_HEADERS
     try {
-      const attempt = { endpoint, way: null, method, message, headers, timeoutMs, kind: 'read' } as const
+      const attempt = {
+        endpoint,
+        way: null,
+        method,
+        message,
+        headers,
+        session: null,
+        timeoutMs,
+        kind: 'read',
+      } as const
       return (await send(attempt, call)).token
     } catch (error) {
       // Whoever has a password need not know whether anybody asks for it.

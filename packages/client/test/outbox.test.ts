@@ -16,7 +16,16 @@ t.test('calls from separate callbacks share one message per round of the event l
   )
   const call = async (...numbers: number[]): Promise<void> => {
     for (const number of numbers) {
-      outbox.add({ number, method: 1, request: Buffer.of(), timeout_ms: 0, metadata: [] })
+      outbox.add({
+        number,
+        method: 1,
+        request: Buffer.of(),
+        timeout_ms: 0,
+        metadata: [],
+        session: 0n,
+        sequence: 0,
+        acknowledged_below: 0,
+      })
       await nextTick()
     }
   }

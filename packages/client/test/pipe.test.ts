@@ -54,7 +54,7 @@ interface Heard {
   answer(answer: Init<pb.PipedAnswer>): void
 }
 
-function takePipes(server: FakeServer, callsMax = 100, methodMax = 0): Heard {
+function takePipes(server: FakeServer, callsMax = 100, methodMax = 0, readsSessionFields = false): Heard {
   const heard: Heard = {
     streams: [],
     calls: [],
@@ -65,7 +65,7 @@ function takePipes(server: FakeServer, callsMax = 100, methodMax = 0): Heard {
   }
   server.duplex(PIPE, stream => {
     heard.streams.push(stream)
-    stream.write({ calls_max: callsMax, method_max: methodMax })
+    stream.write({ calls_max: callsMax, method_max: methodMax, reads_session_fields: readsSessionFields })
     stream.on('data', ({ calls, canceled }: pb.PipeRequest) => {
       heard.messages++
       heard.calls.push(...calls)
@@ -117,6 +117,36 @@ async function piped(
   server.calls.length = 0
   return { server, heard, db }
 }
+
+for (const readsFields of [true, false])
+  t.test(
+    `a write names its session ${readsFields ? 'in fields' : 'as metadata for an older server'}`,
+    async t => {
+      const id = 2n ** 63n + 9n
+      const server = await FakeServer.start(t)
+      const heard = takePipes(server, 100, 0, readsFields)
+      server.unary('kvorum.v1.Sessions/Open', () => ({ session: id, lease: 5n, ttl: 60 }))
+      server.unary(PUT, () => ({ header }))
+      const db = await clientOf(t, [server], { exactlyOnce: true })
+      await db.put('opens', 'the session')
+      await warmed(db, server, heard)
+      heard.calls.length = 0
+      const puts = Promise.all([db.put('a', 'v'), db.put('b', 'v')])
+      await until(() => heard.calls.length === 2, 'both are there')
+      const tags = heard.calls.map(({ metadata, session, sequence, acknowledged_below: below }) => {
+        t.same(
+          metadata.map(({ name }) => name),
+          readsFields ? [] : ['kvorum-session'],
+        )
+        t.equal(sequence !== 0, readsFields)
+        return metadata[0]?.value ?? `${session}:${sequence}:${below}`
+      })
+      const first = Number(tags[0]!.split(':')[1])
+      t.same(tags, [`${id}:${first}:${first}`, `${id}:${first + 1}:${first}`])
+      for (const { number } of heard.calls) heard.answer({ number, response: putResponse })
+      await puts
+    },
+  )
 
 t.test('what is asked in one turn leaves in one message, and is answered in any order', async t => {
   const { heard, db, server } = await piped(t)

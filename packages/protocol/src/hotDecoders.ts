@@ -161,13 +161,25 @@ function pipeRequest(input: WireReader, end: number): pb.PipeRequest | null {
 }
 
 function pipedCall(input: WireReader, end: number): pb.PipedCall | null {
-  const call: Filling<pb.PipedCall> = { number: 0, method: 0, request: EMPTY, timeout_ms: 0, metadata: NONE }
+  const call: Filling<pb.PipedCall> = {
+    number: 0,
+    method: 0,
+    request: EMPTY,
+    timeout_ms: 0,
+    metadata: NONE,
+    session: 0n,
+    sequence: 0,
+    acknowledged_below: 0,
+  }
   while (input.at < end) {
     const tag = input.tag()
     if (tag === varintTag(1)) call.number = input.uint32()
     else if (tag === varintTag(2)) call.method = input.int32()
     else if (tag === bytesTag(3)) call.request = input.bytes(end)
     else if (tag === varintTag(4)) call.timeout_ms = input.uint32()
+    else if (tag === varintTag(6)) call.session = input.id(false)
+    else if (tag === varintTag(7)) call.sequence = input.count(false)
+    else if (tag === varintTag(8)) call.acknowledged_below = input.count(false)
     else if (tag === bytesTag(5)) {
       const field = pipedField(input, input.delimited(end))
       if (field === null) return null
@@ -190,7 +202,9 @@ function pipedField(input: WireReader, end: number): pb.PipedField | null {
 
 function pipeResponse(input: WireReader, end: number): pb.PipeResponse | null {
   const answers = onlyList(input, end, pipedAnswer)
-  return answers === null ? null : { answers, calls_max: 0, closing: false, method_max: 0 }
+  return answers === null
+    ? null
+    : { answers, calls_max: 0, closing: false, method_max: 0, reads_session_fields: false }
 }
 
 function pipedAnswer(input: WireReader, end: number): pb.PipedAnswer | null {

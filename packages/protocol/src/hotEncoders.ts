@@ -18,8 +18,9 @@ export const HOT_ENCODERS: { readonly [Name in keyof pb.Messages]?: HotEncoder<p
 
 /** A guess at what tags, lengths and numbers add to the byte strings of a message. */
 const SPARE_BYTES = 24
-/** Enough for the tag of a session. */
+/** Enough for a trace's id, or for a session as metadata. */
 const FIELD_BYTES = 72
+const SESSION_BYTES = 24
 
 const lengthOf = (bytes: Uint8Array | undefined): number => bytes?.length ?? 0
 
@@ -58,7 +59,7 @@ function pipeRequest(request: Init<pb.PipeRequest>): Uint8Array {
   const [calls, canceled] = [request.calls ?? [], request.canceled ?? []]
   let size = SPARE_BYTES
   for (const call of calls)
-    size += SPARE_BYTES + lengthOf(call.request) + FIELD_BYTES * (call.metadata?.length ?? 0)
+    size += SPARE_BYTES + SESSION_BYTES + lengthOf(call.request) + FIELD_BYTES * (call.metadata?.length ?? 0)
   const out = new WireWriter(size)
   for (let at = canceled.length - 1; at >= 0; at--) out.count(canceled[at]!)
   if (canceled.length > 0) enclose(out, 2, 0)
@@ -68,6 +69,9 @@ function pipeRequest(request: Init<pb.PipeRequest>): Uint8Array {
 
 function pipedCall(out: WireWriter, call: Init<pb.PipedCall>): void {
   const before = out.length
+  writeCount(out, 8, call.acknowledged_below)
+  writeCount(out, 7, call.sequence)
+  writeId(out, 6, call.session)
   for (let at = (call.metadata?.length ?? 0) - 1; at >= 0; at--) {
     const { name, value } = call.metadata![at]!
     const beforeField = out.length
@@ -87,6 +91,7 @@ function pipeResponse(response: Init<pb.PipeResponse>): Uint8Array {
   let size = SPARE_BYTES
   for (const answer of answers) size += SPARE_BYTES + lengthOf(answer.response)
   const out = new WireWriter(size)
+  writeFlag(out, 5, response.reads_session_fields)
   writeCount(out, 4, response.method_max)
   writeFlag(out, 3, response.closing)
   writeCount(out, 2, response.calls_max)

@@ -898,6 +898,9 @@ export interface PipedCall {
   readonly request: Uint8Array
   readonly timeout_ms: number
   readonly metadata: readonly PipedField[]
+  readonly session: bigint
+  readonly sequence: number
+  readonly acknowledged_below: number
 }
 
 export interface PipedField {
@@ -910,6 +913,7 @@ export interface PipeResponse {
   readonly calls_max: number
   readonly closing: boolean
   readonly method_max: number
+  readonly reads_session_fields: boolean
 }
 
 export interface PipedAnswer {
@@ -1518,6 +1522,7 @@ export const ID_FIELDS: ReadonlySet<string> = new Set([
   'v3electionpb.LeaderKey.lease',
   'v3lockpb.LockRequest.lease',
   'kvorum.v1.GroupStatus.leader_id',
+  'kvorum.v1.PipedCall.session',
   'kvorum.v1.OpenSessionRequest.lease',
   'kvorum.v1.OpenSessionResponse.session',
   'kvorum.v1.OpenSessionResponse.lease',

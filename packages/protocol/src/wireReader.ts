@@ -51,7 +51,7 @@ export class WireReader {
       high |= (byte & 0x7f) << shift
       if (byte >= 0x80) continue
       if (high > 0x7fff) break
-      return BigInt(low) | (BigInt(high) << 49n)
+      return joinWide(low, high)
     }
     throw new MalformedError(`varint longer than 64 bits before byte ${this.at}`)
   }
@@ -139,6 +139,19 @@ export class WireReader {
     }
     if (this.at > end) throw new MalformedError(`truncated at byte ${end}`)
   }
+}
+
+/** The same few ids come again and again: a cluster's, its members', a session's. Making a bigint takes four allocations. */
+const RECENT = Array.from({ length: 16 }, () => ({ low: 0, high: 0, value: 0n }))
+
+function joinWide(low: number, high: number): bigint {
+  const recent = RECENT[(low ^ high) & (RECENT.length - 1)]!
+  if (recent.low !== low || recent.high !== high) {
+    recent.low = low
+    recent.high = high
+    recent.value = BigInt(low) | (BigInt(high) << 49n)
+  }
+  return recent.value
 }
 
 function isShortAscii(bytes: Buffer, start: number, end: number): boolean {

@@ -3,6 +3,9 @@ import { assert } from '@kvorum/model'
 /** Up to this length, a loop over ASCII is quicker than calls into native code. */
 export const SHORT_TEXT_BYTES = 64
 
+/** Takes a bigint apart without making new ones. */
+const WORD = new DataView(new ArrayBuffer(8))
+
 /**
  * Writes protobuf's wire format from the last byte to the first. A nested message is then simply what has
  * been written since `length` was noted, so its size needs no first pass and no copy. Callers write fields in
@@ -61,15 +64,14 @@ export class WireWriter {
   }
 
   id(value: bigint): void {
-    if (value >= 0n && value <= BigInt(Number.MAX_SAFE_INTEGER)) {
-      this.varint(Number(value))
-      return
-    }
+    WORD.setBigUint64(0, value)
+    const upper = WORD.getUint32(0)
+    const lower = WORD.getUint32(4)
+    if (upper < 2 ** 21) return this.varint(upper * 2 ** 32 + lower)
     // 28 + 28 + 8 bits, so that the loops below work on small integers
-    const unsigned = BigInt.asUintN(64, value)
-    const low = Number(unsigned & 0xfffffffn)
-    const middle = Number((unsigned >> 28n) & 0xfffffffn)
-    const high = Number(unsigned >> 56n)
+    const low = lower & 0xfffffff
+    const middle = (lower >>> 28) | ((upper & 0xffffff) << 4)
+    const high = upper >>> 24
     const bytes = high === 0 ? 8 : high < 0x80 ? 9 : 10
     const at = this.#take(bytes)
     for (let i = 0; i < 4; i++) {

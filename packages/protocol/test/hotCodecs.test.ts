@@ -20,6 +20,9 @@ const call = {
   request: key,
   timeout_ms: 5_000,
   metadata: [{ name: 'a', value: 'é' }],
+  session: 2n ** 63n + 9n,
+  sequence: 300,
+  acknowledged_below: 200,
 }
 
 /** Messages that the hot decoders have to read themselves. */

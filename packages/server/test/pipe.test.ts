@@ -73,6 +73,29 @@ t.test('calls of one message are answered each by itself', t =>
   }),
 )
 
+t.test('a call can name its session in fields, which are checked like the metadata', t =>
+  withServer(t, async (caller, server) => {
+    const pipe = await opened(caller)
+    t.ok(pipe.got[0]!.reads_session_fields)
+    const session = 2n ** 64n - 1n
+    const call = { method: PUT, request: put('v'), session }
+    const metadata = [{ name: 'kvorum-session', value: '9:1:1' }]
+    pipe.send({ calls: [{ ...call, number: 1, sequence: 3, acknowledged_below: 2, metadata }] })
+    await answerTo(pipe, 1)
+    const written = server.node.seen.at(-1)!.request
+    t.strictSame(written.kind === 'write' && commandHeader(written.command).session, {
+      session,
+      sequence: 3,
+      acknowledgedBelow: 2,
+    })
+    const wrong = [{}, { sequence: 2, acknowledged_below: 3 }, { sequence: Number.MAX_SAFE_INTEGER }]
+    for (const [at, numbers] of wrong.entries()) {
+      pipe.send({ calls: [{ ...call, ...numbers, number: at + 2 }] })
+      t.match(await answerTo(pipe, at + 2), { code: 3, details: /kvorum-session/, outcome: 'notApplied' })
+    }
+  }),
+)
+
 t.test('leases are granted and revoked in the stream, and renewed many at a time', t =>
   withServer(t, async caller => {
     const pipe = await opened(caller)

@@ -87,6 +87,7 @@ t.test('a queued call is not pending, and is never carried out once it is cancel
       name: 'etcdserverpb.KV/Put',
       request,
       fields: [],
+      session: null,
       recipient: recipientOf(gone.signal),
     } as const
     gone.signal.addEventListener(

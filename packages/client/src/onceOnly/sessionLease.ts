@@ -23,21 +23,18 @@ export class SessionLease {
   }
 
   get isOver(): boolean {
-    return this.#isGone || this.#age >= this.#ttlMs
+    return this.#isGone || this.#channel.settings.clock.now() - this.#heardAt >= this.#ttlMs
   }
 
   /** There is time enough to send a new write more than once. */
-  get isFresh(): boolean {
-    return !this.#isGone && this.#age < this.#ttlMs / 2
-  }
-
-  get #age(): number {
-    return this.#channel.settings.clock.now() - this.#heardAt
+  isFresh(now: number): boolean {
+    return !this.#isGone && now - this.#heardAt < this.#ttlMs / 2
   }
 
   /** Called with each sending of a write. */
-  renewInTime(): void {
-    if (this.#isRenewed && !this.#isAsking && this.#age >= this.#ttlMs / 3 && !this.isOver) void this.#renew()
+  renewInTime(now: number): void {
+    const isDue = now - this.#heardAt >= this.#ttlMs / 3
+    if (isDue && this.#isRenewed && !this.#isAsking && !this.isOver) void this.#renew()
   }
 
   /** It serves new writes for as long as it is fresh. */

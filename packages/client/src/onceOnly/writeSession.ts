@@ -1,4 +1,4 @@
-import { LIMITS } from '@kvorum/model'
+import { LIMITS, sessionId, type SessionId, type SessionTag } from '@kvorum/model'
 import type { pb } from '@kvorum/protocol'
 import type { SessionLease } from './sessionLease.js'
 
@@ -14,9 +14,10 @@ const FIRST_SEQUENCES = 2 ** 28
  */
 export class WriteSession {
   readonly lease: SessionLease
-  readonly #id: string
+  readonly #id: SessionId
   readonly #cluster: bigint | undefined
-  readonly #underWay = new Set<number>()
+  /** A flag for each sequence from `#oldest` on, at its `slotOf`. */
+  readonly #underWay = new Uint8Array(LIMITS.sessionRepliesMax)
   #next: number
   /** The lowest that is under way, or `#next`. */
   #oldest: number
@@ -25,18 +26,19 @@ export class WriteSession {
   constructor(id: bigint, lease: SessionLease, header: pb.ResponseHeader | null, random: number) {
     this.#next = this.#oldest = 1 + Math.floor(random * FIRST_SEQUENCES)
     this.#cluster = header?.cluster_id
-    this.#id = String(id)
+    this.#id = sessionId(id)
     this.lease = lease
   }
 
   /** Servers keep no more answers than that, and all from the oldest write on that is under way. */
-  get hasRoom(): boolean {
-    return this.lease.isFresh && this.#next - this.#oldest < LIMITS.sessionRepliesMax
+  hasRoom(now: number): boolean {
+    return this.#next - this.#oldest < LIMITS.sessionRepliesMax && this.lease.isFresh(now)
   }
 
+  /** Only if it has room. */
   begin(): number {
     const sequence = this.#next++
-    this.#underWay.add(sequence)
+    this.#underWay[slotOf(sequence)] = 1
     return sequence
   }
 
@@ -49,14 +51,16 @@ export class WriteSession {
       this.lease.gone()
   }
 
-  /** The write will not be sent again. */
+  /** The write will not be sent again. To be called once. */
   end(sequence: number): void {
-    this.#underWay.delete(sequence)
-    while (this.#oldest < this.#next && !this.#underWay.has(this.#oldest)) this.#oldest++
+    this.#underWay[slotOf(sequence)] = 0
+    while (this.#oldest < this.#next && this.#underWay[slotOf(this.#oldest)] === 0) this.#oldest++
   }
 
   /** What goes with the write. */
-  headers(sequence: number): Readonly<Record<string, string>> {
-    return { 'kvorum-session': `${this.#id}:${sequence}:${this.#oldest}` }
+  tag(sequence: number): SessionTag {
+    return { session: this.#id, sequence, acknowledgedBelow: this.#oldest }
   }
 }
+
+const slotOf = (sequence: number): number => sequence % LIMITS.sessionRepliesMax

@@ -68,11 +68,12 @@ export class WriteSessions {
   begin(now: number, deadline: number, { signal }: CallOptions): Place | null | Promise<Place | null> {
     this.#replaceSlow()
     if (now < this.#plainUntil || signal?.aborted === true) return null
-    return (now < deadline ? this.#freePlace() : null) ?? this.#waitForPlace(deadline, signal)
+    return (now < deadline ? this.#freePlace(now) : null) ?? this.#waitForPlace(deadline, signal)
   }
 
-  #freePlace(): Place | null {
-    for (const session of this.#sessions) if (session.hasRoom) return { session, sequence: session.begin() }
+  #freePlace(now: number): Place | null {
+    for (const session of this.#sessions)
+      if (session.hasRoom(now)) return { session, sequence: session.begin() }
     return null
   }
 
@@ -82,7 +83,7 @@ export class WriteSessions {
     // The plain write needs time as well, and tells best what is wrong.
     const until = isRequired ? deadline : (clock.now() + deadline) / 2
     while (clock.now() >= this.#plainUntil && clock.now() < until && signal?.aborted !== true) {
-      const place = this.#freePlace()
+      const place = this.#freePlace(clock.now())
       if (place !== null) return place
       this.#opening ??= this.#open().finally(() => (this.#opening = null))
       // For each opening anew: in a large burst, earlier writes take all places of the first sessions.

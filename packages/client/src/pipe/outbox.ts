@@ -8,8 +8,8 @@ type Call = pb.PipedCall
 
 /** Of one message: servers take at least twice as much. */
 const MESSAGE_BYTES_MAX = 256 * 1024
-/** What a call has beside its request and its metadata: tags, lengths and numbers. */
-const CALL_BYTES = 32
+/** What a call has beside its request and its metadata: tags, lengths, numbers and its session. */
+const CALL_BYTES = 64
 const FIELD_BYTES = 8
 const GRPC_PREFIX_BYTES = 5
 /** Not taken by the connection yet. Calls beyond it go by themselves; without it a slow server would fill the memory. */

@@ -5,12 +5,12 @@ import {
   type ServiceError,
   type StatusObject,
 } from '@grpc/grpc-js'
-import { IdMap } from '@kvorum/model'
+import { IdMap, type SessionTag } from '@kvorum/model'
 import { codec, OUTCOME_HEADER, pb } from '@kvorum/protocol'
 import { TIMER_MAX_MS } from '../clock.js'
 import type { GrpcCalls } from '../endpoint.js'
 import { notConnected } from '../error.js'
-import { metadataOf, NO_HEADERS, tokenIn, type Headers } from '../headers.js'
+import { metadataOf, NO_HEADERS, tokenIn, withSession, type Headers } from '../headers.js'
 import { isFromProxy, STREAM_BYTES_MAX } from '../proxies.js'
 import { Deadlines } from './deadlines.js'
 import { Greeting } from './greeting.js'
@@ -23,6 +23,13 @@ const same = (bytes: Buffer): Buffer => bytes
 
 /** Hears what came of one call, once. */
 export type Answered = (error: Error | null, response: Uint8Array | null) => void
+
+export interface Outgoing {
+  readonly message: Uint8Array
+  readonly headers: Headers
+  readonly session: SessionTag | null
+  readonly timeoutMs: number
+}
 
 /** Not a literal, for the reason given in pendingCalls.ts. */
 class Waiting {
@@ -59,6 +66,8 @@ export class Pipe {
   /** 0: the server has not said that it takes any. */
   #callsMax = 0
   #methodMax: number = pb.PipedMethod.TXN
+  /** False: the server knows a session only as metadata. */
+  #readsSessionFields = false
   #closing = false
   #isRetired = false
   #bytesMax = Infinity
@@ -103,23 +112,21 @@ export class Pipe {
   }
 
   /** What is returned gives the call up, which answers it. */
-  call(
-    method: number,
-    request: Uint8Array,
-    headers: Headers,
-    timeoutMs: number,
-    answered: Answered,
-  ): () => void {
+  call(method: number, { message, headers, session, timeoutMs }: Outgoing, answered: Answered): () => void {
     const number = (this.#last = (this.#last + 1) % 2 ** 31)
     const waiting = new Waiting(answered, timeoutMs)
     this.#waiting.set(number, waiting)
     this.#deadlines.add(waiting.deadline)
+    const tag = this.#readsSessionFields ? session : null
     this.#outbox.add({
       number,
       method,
-      request,
+      request: message,
       timeout_ms: timeoutMs > TIMER_MAX_MS ? 0 : Math.ceil(timeoutMs),
-      metadata: this.#fieldsOf(headers),
+      metadata: this.#fieldsOf(tag === null ? withSession(headers, session) : headers),
+      session: tag?.session ?? 0n,
+      sequence: tag?.sequence ?? 0,
+      acknowledged_below: tag?.acknowledgedBelow ?? 0,
     })
     if (this.#outbox.totalBytes >= this.#bytesMax) this.#retire()
     return () => this.#giveUp(number, Status.CANCELLED, 'Cancelled on client')
@@ -178,7 +185,8 @@ export class Pipe {
     this.#receive(response)
   }
 
-  #receive({ answers, calls_max, closing, method_max }: pb.PipeResponse): void {
+  #receive({ answers, calls_max, closing, method_max, reads_session_fields }: pb.PipeResponse): void {
+    if (reads_session_fields) this.#readsSessionFields = true
     if (method_max > 0) this.#methodMax = method_max
     if (calls_max > 0) this.#open(calls_max)
     this.#inbox.add(answers)

@@ -32,8 +32,8 @@ const callerOf = ({ fields }: CarriedCall, { host }: CallMeta) => ({
 })
 
 /** A session numbers single calls, so that one said of the whole stream means nothing. */
-function metaOf({ fields }: CarriedCall, client: CallMeta): CallMeta {
-  if (fields.length === 0) return client.session === '' ? client : { ...client, session: '' }
+function metaOf({ fields, session }: CarriedCall, client: CallMeta): CallMeta {
+  if (fields.length === 0 && session === null && client.session === '') return client
   const token = valueOf(fields, 'token') ?? valueOf(fields, 'authorization')
   const hasLeader = valueOf(fields, 'hasleader')
   return {
@@ -43,7 +43,7 @@ function metaOf({ fields }: CarriedCall, client: CallMeta): CallMeta {
     host: client.host,
     certificateName: client.certificateName,
     token: token === undefined ? client.token : tokenOf(token),
-    session: valueOf(fields, 'kvorum-session') ?? '',
+    session: session ?? valueOf(fields, 'kvorum-session') ?? '',
   }
 }
 

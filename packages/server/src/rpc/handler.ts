@@ -1,4 +1,4 @@
-import type { KvError, Result, StageTimes } from '@kvorum/model'
+import type { KvError, Result, SessionTag, StageTimes } from '@kvorum/model'
 import type { Init, pb, RpcName } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import type { Adjust } from './forward.js'
@@ -23,8 +23,8 @@ export interface CallMeta {
   readonly certificateName: string | null
   /** Of the client's user; '' where none was sent. */
   readonly token: string
-  /** `kvorum-session` as it was sent; '' where it was not. */
-  readonly session: string
+  /** `kvorum-session` as it was sent, or its numbers from a pipelined call; '' where there is none. Not checked yet. */
+  readonly session: string | SessionTag
 }
 
 /** A call as its transport knows it, for the budgets of large messages. */
@@ -85,6 +85,8 @@ export interface CarriedCall {
   readonly recipient: Recipient
   /** What it says differently from the client of the stream, by the names that gRPC's metadata has for it. */
   readonly fields: readonly pb.PipedField[]
+  /** Replaces the session in `fields`; null: it does not. */
+  readonly session: SessionTag | null
 }
 
 /**

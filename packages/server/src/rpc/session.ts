@@ -1,4 +1,5 @@
 import { ok, refuse, sessionId, type ClientRequest, type Result, type SessionTag } from '@kvorum/model'
+import type { CallMeta } from './handler.js'
 
 const TAG = /^(\d{1,20}):(\d{1,16}):(\d{1,16})$/
 const ID_MAX = 2n ** 64n - 1n
@@ -15,17 +16,22 @@ function idOf(text: string): bigint {
 }
 
 /** `ID:SEQUENCE:ACKNOWLEDGED_BELOW`, as the metadata `kvorum-session` carries it (proto/kvorum/v1/session.proto). */
-export function readSessionTag(text: string): Result<SessionTag | null> {
-  if (text === '') return ok(null)
+function parseTag(text: string): SessionTag | null {
   const parts = TAG.exec(text)
-  if (parts === null) return malformed()
+  if (parts === null) return null
   const id = idOf(parts[1]!)
-  const sequence = Number(parts[2])
-  const acknowledgedBelow = Number(parts[3])
-  const right =
-    id <= ID_MAX && Number.isSafeInteger(sequence) && sequence >= 1 && acknowledgedBelow <= sequence
-  return right ? ok({ session: sessionId(id), sequence, acknowledgedBelow }) : malformed()
+  if (id > ID_MAX) return null
+  return { session: sessionId(id), sequence: Number(parts[2]), acknowledgedBelow: Number(parts[3]) }
 }
+
+export function readSessionTag(sent: CallMeta['session']): Result<SessionTag | null> {
+  if (sent === '') return ok(null)
+  const tag = typeof sent === 'string' ? parseTag(sent) : sent
+  return tag !== null && isValid(tag) ? ok(tag) : malformed()
+}
+
+const isValid = ({ sequence, acknowledgedBelow }: SessionTag): boolean =>
+  Number.isSafeInteger(sequence) && sequence >= 1 && acknowledgedBelow <= sequence
 
 /**
  * Only writes of keys carry a tag. Reads may be sent again anyway; what else changes something cannot be part of a session,

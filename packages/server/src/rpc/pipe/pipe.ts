@@ -1,4 +1,4 @@
-import { IdMap, refuse, type KvError } from '@kvorum/model'
+import { IdMap, refuse, sessionId, type KvError, type SessionTag } from '@kvorum/model'
 import { pb } from '@kvorum/protocol'
 import type { Carry, CarriedCall, StreamIn, Streaming, StreamOut } from '../handler.js'
 import { Answers } from './answers.js'
@@ -38,7 +38,7 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     this.#carry = carry
     this.#callsMax = callsMax
     this.#answers = new Answers(out, () => this.#endIfDone())
-    out.send({ calls_max: callsMax, method_max: METHOD_MAX })
+    out.send({ calls_max: callsMax, method_max: METHOD_MAX, reads_session_fields: true })
   }
 
   receive({ calls, canceled }: pb.PipeRequest): void {
@@ -60,6 +60,7 @@ class Pipe implements StreamIn<pb.PipeRequest> {
       name,
       request: call.request as Buffer,
       fields: call.metadata,
+      session: sessionOf(call),
       recipient: waiting,
     }
     waiting.giveUp = this.#carry(request, result => {
@@ -117,6 +118,17 @@ class Pipe implements StreamIn<pb.PipeRequest> {
     for (const [, call] of waiting) call.cancel()
     this.#answers.close()
   }
+}
+
+function sessionOf({
+  session,
+  sequence,
+  acknowledged_below: acknowledgedBelow,
+}: pb.PipedCall): SessionTag | null {
+  if (sequence === 0 && acknowledgedBelow === 0 && session === 0n) return null
+  // The decoder turns all larger numbers into this one. Infinity has them refused, so that two writes are not taken for one.
+  const exact = sequence < Number.MAX_SAFE_INTEGER ? sequence : Infinity
+  return { session: sessionId(session), sequence: exact, acknowledgedBelow }
 }
 
 const malformed = (detail: string): KvError => refuse('malformed', { detail }).error
