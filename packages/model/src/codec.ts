@@ -2,7 +2,6 @@ import { assert } from './assert.js'
 import { copyPart, getU64, putU64 } from './bytes.js'
 import { checksumOf } from './checksum.js'
 import type { Checksum } from './store.js'
-import type { Sum } from './summedBytes.js'
 
 const SCRATCH_BYTES = 2048
 const SPARES_MAX = 8
@@ -93,9 +92,9 @@ export class ByteWriter {
     return this.#length
   }
 
-  /** The length and checksum of the bytes written so far. */
-  sum(checksum: Checksum): Sum {
-    return { length: this.#length, crc: checksumOf(checksum, this.#buffer, 0, this.#length, 0) }
+  /** The checksum of the bytes written so far. */
+  crc(checksum: Checksum): number {
+    return checksumOf(checksum, this.#buffer, 0, this.#length, 0)
   }
 
   /** Drops the bytes written so far. Not after `finish`, whose result would be overwritten. */

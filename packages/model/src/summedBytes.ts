@@ -12,8 +12,6 @@ export interface SummedBytes extends Sum {
   bytes(): Uint8Array
 }
 
-export const NO_SUM: Sum = { length: 0, crc: 0 }
-
 export const summed = (checksum: Checksum, bytes: Uint8Array): SummedBytes =>
   new WholeBytes(bytes, checksumOf(checksum, bytes, 0, bytes.length, 0))
 
@@ -33,22 +31,24 @@ class WholeBytes implements SummedBytes {
   }
 }
 
-/** A CRC is the remainder of a polynomial: that of two parts is the first one's times x^(bits of the second), plus the second one's. */
-export const joinSums = (first: Sum, second: Sum): Sum => ({
-  length: first.length + second.length,
-  crc: (shifted(first.crc, second.length) ^ second.crc) >>> 0,
-})
-
-/** The sum of `whole` after its beginning has been replaced. What follows the beginning need not be known. */
-export function replaceBeginning(whole: Sum, old: Sum, next: Sum): Sum {
-  const rest = whole.length - old.length
-  return { length: next.length + rest, crc: (whole.crc ^ shifted(old.crc ^ next.crc, rest)) >>> 0 }
+/**
+ * A CRC is the remainder of a polynomial, so that of two parts is `shiftCrc(first, length of the second) ^ second`. This multiplies by
+ * x^(8 * bytes). It takes a CRC of either sign and returns a signed one.
+ */
+export function shiftCrc(crc: number, bytes: number): number {
+  if (crc === 0 || bytes === 0) return crc | 0
+  return multiply(
+    crc,
+    bytes < KNOWN_FACTORS.length ? (KNOWN_FACTORS[bytes] ||= factorOf(bytes)) : factorOf(bytes),
+  )
 }
 
-/** Times x^(8 * bytes). */
-function shifted(crc: number, bytes: number): number {
-  let product = crc | 0
-  for (let rest = bytes, table = 0; rest !== 0 && product !== 0; rest >>>= 8, table += 256)
+/** By length, for those that have been asked for. No factor is zero. */
+const KNOWN_FACTORS = new Int32Array(16 * 1024)
+
+function factorOf(bytes: number): number {
+  let product = ONE
+  for (let rest = bytes, table = 0; rest !== 0; rest >>>= 8, table += 256)
     if ((rest & 0xff) !== 0) product = multiply(product, FACTORS[table + (rest & 0xff)]!)
   return product
 }

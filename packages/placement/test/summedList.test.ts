@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
 import type { ByteWriter } from '@kvorum/model'
-import { changeList, EMPTY_LIST, type SummedList } from '#src/revisions/summedList.js'
+import { ListSum } from '#src/revisions/summedList.js'
 
 interface Item {
   readonly bytes: Uint8Array
@@ -12,9 +12,9 @@ let made = 0
 const itemOf = (length: number): Item => ({ bytes: Buffer.alloc(length, `${made++} `) })
 const write = (out: ByteWriter, { bytes }: Item): ByteWriter => out.raw(bytes)
 
-function isRight({ items, sum }: SummedList<Item>): boolean {
+function isRight(sum: ListSum<Item>, items: readonly Item[]): boolean {
   const plain = Buffer.concat(items.map(({ bytes }) => bytes))
-  return sum.length === plain.length && sum.crc === crc32(plain)
+  return sum.length === plain.length && sum.crc >>> 0 === crc32(plain) && sum.count === items.length
 }
 
 t.test('length and checksum are right after every change, also of a list that was left behind', async t => {
@@ -26,13 +26,15 @@ t.test('length and checksum are right after every change, also of a list that wa
     back: fc.constantFrom(1, 1, 1, 1, 2, 5),
   })
   const property = fc.property(fc.array(change, { maxLength: 150, size: 'max' }), changes => {
-    const lists: SummedList<Item>[] = []
+    const lists: Item[][] = []
+    const sum = new ListSum(write, crc32)
     return changes.every(({ at, removes, adds, rotates, back }) => {
-      const before = lists.at(-back) ?? EMPTY_LIST
-      const items = before.items.toSpliced(at % (before.items.length + 1), removes, ...adds.map(itemOf))
-      const list = changeList(before, [...items.slice(rotates), ...items.slice(0, rotates)], write, crc32)
+      const before = lists.at(-back) ?? []
+      const items = before.toSpliced(at % (before.length + 1), removes, ...adds.map(itemOf))
+      const list = [...items.slice(rotates), ...items.slice(0, rotates)]
       lists.push(list)
-      return isRight(list)
+      sum.follow(list)
+      return isRight(sum, list)
     })
   })
   t.equal(fc.check(property, { seed: 1, numRuns: 60 }).counterexample, null)
@@ -44,11 +46,13 @@ t.test('an item is encoded once, however the list changes around it', async t =>
     encoded++
     write(out, item)
   }
-  let list: SummedList<Item> = EMPTY_LIST
+  const sum = new ListSum(counting, crc32)
+  let list: Item[] = []
   for (let step = 0; step < 1_000; step++) {
-    const kept = list.items.length < 300 ? list.items : list.items.toSpliced((step * 7) % 50, 1)
-    list = changeList(list, [...kept, itemOf(100)], counting, crc32)
+    const kept = list.length < 300 ? list : list.toSpliced((step * 7) % 50, 1)
+    list = [...kept, itemOf(100)]
+    sum.follow(list)
   }
   t.equal(encoded, 1_000)
-  t.ok(isRight(list))
+  t.ok(isRight(sum, list))
 })

@@ -1,4 +1,4 @@
-import { type Checksum, checksumOf, joinSums, type Sum, MalformedError, getU32, putU32 } from '@kvorum/model'
+import { type Checksum, checksumOf, shiftCrc, type Sum, MalformedError, getU32, putU32 } from '@kvorum/model'
 import { CorruptRecordError } from './corrupt.js'
 
 /**
@@ -63,7 +63,7 @@ const FORMAT_BYTE = Buffer.of(ROW_FORMAT)
 /** The CRC that `sealedRow` would give a body with this sum. */
 export function crcOfSummed(checksum: Checksum, rowKey: Uint8Array, body: Sum): number {
   const crc = checksumOf(checksum, FORMAT_BYTE, 0, 1, checksumOf(checksum, rowKey, 0, rowKey.length, 0))
-  return joinSums({ length: rowKey.length + 1, crc }, body).crc
+  return (shiftCrc(crc, body.length) ^ body.crc) >>> 0
 }
 
 export function openRow(checksum: Checksum, rowKey: Uint8Array, row: Uint8Array): Uint8Array {

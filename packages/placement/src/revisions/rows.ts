@@ -4,13 +4,13 @@ import {
   checksumOf,
   EMPTY,
   incarnation,
-  joinSums,
   MalformedError,
   readGroups,
   readId,
   readMany,
   readOutcome,
   readPrepare,
+  shiftCrc,
   summed,
   writeGroups,
   writeId,
@@ -21,7 +21,7 @@ import {
 } from '@kvorum/model'
 import { DENSE, type RevisionMode } from './denseSwitch.js'
 import { toPrepared, type Prepared } from './prepared.js'
-import { changeList, EMPTY_LIST, sumOf, type SummedList, type WriteItem } from './summedList.js'
+import { ListSum, sumOf, type WriteItem } from './summedList.js'
 import {
   NO_TRANSACTIONS,
   type DecisionRecord,
@@ -73,33 +73,37 @@ export function summedRevisions(
 ): SummedBytes {
   if (isPlain(revisions)) return summed(checksum, EMPTY)
   const { prepared, records, ended } = revisions.transactions
-  const old = before instanceof SummedRow ? before.lists : NO_LISTS
-  return new SummedRow(checksum, revisions, [
-    changeList(old[0], prepared, writePrepared, checksum),
-    changeList(old[1], records, writeRecord, checksum),
-    changeList(old[2], ended, writeEnded, checksum),
-  ])
+  const lists = before instanceof SummedRow ? before.lists : createLists(checksum)
+  lists[0].follow(prepared)
+  lists[1].follow(records)
+  lists[2].follow(ended)
+  return new SummedRow(checksum, revisions, lists)
 }
 
-type Lists = readonly [SummedList<Prepared>, SummedList<DecisionRecord>, SummedList<EndedOfCoordinator>]
+type Lists = readonly [ListSum<Prepared>, ListSum<DecisionRecord>, ListSum<EndedOfCoordinator>]
 
-const NO_LISTS: Lists = [EMPTY_LIST, EMPTY_LIST, EMPTY_LIST]
+const createLists = (checksum: Checksum): Lists => [
+  new ListSum(writePrepared, checksum),
+  new ListSum(writeRecord, checksum),
+  new ListSum(writeEnded, checksum),
+]
 
 class SummedRow implements SummedBytes {
   readonly length: number
   readonly crc: number
+  /** Shared with the rows that follow from this one, and changed for each. */
   readonly lists: Lists
   readonly #revisions: ShardRevisions
 
   constructor(checksum: Checksum, revisions: ShardRevisions, lists: Lists) {
-    let sum = sumOf(revisions, writeHead, checksum)
+    let { length, crc } = sumOf(revisions, writeHead, checksum)
     for (const list of lists) {
-      const count = countOf(list.items)
-      const crc = checksumOf(checksum, count, 0, count.length, sum.crc)
-      sum = joinSums({ length: sum.length + count.length, crc }, list.sum)
+      const count = countBytes(list.count)
+      crc = shiftCrc(checksumOf(checksum, count, 0, count.length, crc >>> 0), list.length) ^ list.crc
+      length += count.length + list.length
     }
-    this.length = sum.length
-    this.crc = sum.crc
+    this.length = length
+    this.crc = crc >>> 0
     this.lists = lists
     this.#revisions = revisions
   }
@@ -111,8 +115,8 @@ class SummedRow implements SummedBytes {
 
 const SMALL_COUNTS = Array.from({ length: 128 }, (_, count) => Buffer.of(count))
 
-const countOf = ({ length }: readonly unknown[]): Uint8Array =>
-  SMALL_COUNTS[length] ?? new ByteWriter().varint(length).finish()
+const countBytes = (count: number): Uint8Array =>
+  SMALL_COUNTS[count] ?? new ByteWriter().varint(count).finish()
 
 const isPlain = ({ mode, transactions: { prepared, records, ended } }: ShardRevisions): boolean =>
   mode.kind === 'dense' && prepared.length + records.length + ended.length === 0
