@@ -2,6 +2,7 @@ import {
   assert,
   compareBytes,
   compareEnds,
+  inOrder,
   intersectRanges,
   isEmptyRange,
   isPoint,
@@ -124,8 +125,10 @@ export function routeRanges(map: ShardMap, ranges: readonly KeyRange[]): RoutePa
       else others.push(part)
     }
   }
-  const inOrder = [...touched].sort(([a], [b]) => a - b)
-  return inOrder.map(([at, parts]) => ({ shard: map.shards[at]!, ranges: parts }))
+  return inOrder([...touched.keys()], (a, b) => a - b).map(at => ({
+    shard: map.shards[at]!,
+    ranges: touched.get(at)!,
+  }))
 }
 
 /** Splits the keyspace at `keys` (sorted, distinct, not empty), one range more than there are keys. */

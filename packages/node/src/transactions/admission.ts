@@ -14,7 +14,9 @@ import type { ClientTransaction, TransactionDuty } from './state.js'
  */
 export function waitsInQueue(turn: Turn, work: ClientTransaction): boolean {
   if (work.isAdmitted) return false
-  const ahead = turn.state.transactions.admitted.findLast(other => isInTheWay(turn, other, work))
+  const ahead = turn.state.transactions.admitted.findLast(
+    other => (other.keyBits & work.keyBits) !== 0 && isInTheWay(turn, other, work),
+  )
   if (ahead === undefined) return false
   if (ahead.waiters.length < LIMITS.transactionsWaitingMax) ahead.waiters.push(work)
   else failCall(turn, work.call, 'tooManyRequests')

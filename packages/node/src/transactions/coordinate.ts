@@ -72,7 +72,18 @@ export function coordinate(turn: Turn, call: Call): void {
 export function begin(turn: Turn, call: Call, task: Task): void {
   const age = takeAge(turn.state)
   const footprint = task.kind === 'op' ? footprintOf(task.op) : null
-  tryOnce(turn, { call, task, age, footprint, tries: 0, leaseRanges: [], isAdmitted: false, waiters: [] })
+  const keyBits = footprint?.touched.bits ?? 0
+  tryOnce(turn, {
+    call,
+    task,
+    age,
+    footprint,
+    keyBits,
+    tries: 0,
+    leaseRanges: [],
+    isAdmitted: false,
+    waiters: [],
+  })
 }
 
 /** Afterwards the client's call has ended, is waiting, or has a try under way. */

@@ -56,6 +56,8 @@ export interface ClientTransaction {
   readonly age: TransactionAge
   /** Null: the task names no keys. */
   readonly footprint: Footprint | null
+  /** Those of all keys in the footprint. Here they can be compared without following a pointer, for each admitted transaction. */
+  readonly keyBits: number
   tries: number
   /** Where its leases may have keys outside the home, as earlier tries found out; see leaseRights.ts. */
   leaseRanges: readonly KeyRange[]

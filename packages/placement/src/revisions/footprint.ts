@@ -2,6 +2,7 @@ import {
   ALL_KEYS,
   compareBytes,
   decodeWork,
+  inOrder,
   isEmptyRange,
   isOperation,
   rangesOf,
@@ -24,10 +25,15 @@ interface Keys {
   readonly bits: number
 }
 
-export const footprintOf = (op: Op): Footprint => ({
-  touched: keysOf(rangesOf(op)),
-  written: keysOf(writtenBy(op)),
-})
+export function footprintOf(op: Op): Footprint {
+  const touched = keysOf(rangesOf(op))
+  return { touched, written: onlyWrites(op) ? touched : keysOf(writtenBy(op)) }
+}
+
+const onlyWrites = (op: Op): boolean =>
+  op.kind === 'txn'
+    ? op.compares.length === 0 && op.success.every(onlyWrites) && op.failure.every(onlyWrites)
+    : op.kind !== 'range'
 
 /** Whether they have a key in common, even if both only read it. */
 export const footprintsOverlap = (a: Footprint, b: Footprint): boolean => overlap(a.touched, b.touched)
@@ -64,7 +70,10 @@ function writtenBy(op: Op): KeyRange[] {
 }
 
 const keysOf = (ranges: readonly KeyRange[]): Keys => ({
-  ranges: ranges.filter(range => !isEmptyRange(range)).sort((a, b) => compareBytes(a.start, b.start)),
+  ranges: inOrder(
+    ranges.filter(range => !isEmptyRange(range)),
+    (a, b) => compareBytes(a.start, b.start),
+  ),
   bits: keyBitsOf(ranges),
 })
 
