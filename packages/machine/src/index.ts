@@ -101,7 +101,12 @@ export {
   type SplitOwner,
   isCounted,
 } from './apply/split.js'
-export { type TransactionEntry, type TransactionTask, workTransaction } from './apply/transactionEntry.js'
+export {
+  type TransactionEntry,
+  type TransactionTask,
+  workTransaction,
+  workTransactionAtOnce,
+} from './apply/transactionEntry.js'
 
 export { compactPhysically, hasPhysicalCompaction, reclaimable } from './replica/compaction.js'
 export { expectNoRows } from './replica/leftovers.js'

@@ -1,6 +1,6 @@
 import { FIRST_LEVEL, IdMap, LIMITS, META_GROUP, NO_REPLICA, type GroupId, type Replica } from '@kvorum/model'
 import { createOperationCounts, createOverlay, storedGroups } from '@kvorum/machine'
-import { NONE_ACCOUNTED, type ShardDescriptor } from '@kvorum/placement'
+import { noneAccounted, type ShardDescriptor } from '@kvorum/placement'
 import { createBeats } from './beats.js'
 import { createAuthFences } from './calls/authFences.js'
 import { createCalls } from './calls/calls.js'
@@ -103,7 +103,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     currentReads: createCurrentReads(),
     nextId: firstIdOf(initial.identity.boot),
     seen: createSeen(),
-    accounted: NONE_ACCOUNTED,
+    accounted: noneAccounted(),
     lastTurnAt: 0,
     graceUntil: 0,
     duties: createDuties(),

@@ -30,25 +30,25 @@ import type { Machine } from '../state/machine.js'
 
 /**
  * What the command will probably ask for first, so that one fetch can serve many entries. Only a hint: the
- * command asks for what is missing, and looks at the layers itself.
+ * command asks for what is missing, and looks at the layers itself. `work`: of a prepare, if the caller has decoded it already.
  */
 export function prefetch(
   machine: Machine,
   command: ShardCommand,
   header: CommandHeader | null = null,
+  work: TransactionWork | null = command.kind === 'prepare' ? decodeWork(command.prepare.work) : null,
 ): StoreNeed {
-  const need = commandNeeds(machine, command)
+  const need = work === null ? commandNeeds(machine, command) : workNeeds(machine, work)
   if (header?.writable === undefined) return need
   // The user's permissions are checked against all keys of these leases.
-  const scans = leasesAttachedBy(command)
+  const scans = leasesAttachedBy(command, work)
     .slice(0, SCANS_MAX)
     .flatMap(lease => attachmentsOf(machine, lease).scans)
   return { gets: need.gets, scans: [...need.scans, ...scans] }
 }
 
-function leasesAttachedBy(command: ShardCommand): readonly LeaseId[] {
+function leasesAttachedBy(command: ShardCommand, work: TransactionWork | null): readonly LeaseId[] {
   if (command.kind === 'write') return [...leasesOf(command.op)]
-  const work = command.kind === 'prepare' ? decodeWork(command.prepare.work) : null
   return work?.kind === 'attach' ? work.leases : []
 }
 
@@ -56,8 +56,6 @@ function commandNeeds(machine: Machine, command: ShardCommand): StoreNeed {
   switch (command.kind) {
     case 'write':
       return footprintOf(command.op, machine.range, true)
-    case 'prepare':
-      return workNeeds(machine, decodeWork(command.prepare.work))
     case 'leaseRevoke':
       return attachmentsOf(machine, command.id)
     case 'compact':
@@ -74,6 +72,7 @@ function commandNeeds(machine: Machine, command: ShardCommand): StoreNeed {
     case 'freeze':
     case 'absorb':
     case 'widenSessions':
+    case 'prepare':
     case 'decide':
     case 'end':
     case 'forget':
@@ -81,10 +80,10 @@ function commandNeeds(machine: Machine, command: ShardCommand): StoreNeed {
   }
 }
 
-export const notInMemory = (overlay: Overlay, { gets, scans }: StoreNeed): StoreNeed => ({
-  gets: gets.filter(key => !overlayKnows(overlay, key)),
-  scans,
-})
+export function notInMemory(overlay: Overlay, need: StoreNeed): StoreNeed {
+  const { gets, scans } = need
+  return gets.length === 0 ? need : { gets: gets.filter(key => !overlayKnows(overlay, key)), scans }
+}
 
 /** The same for a put that may be carried out at once: nothing, where its key is in memory. */
 export function prefetchPut(overlay: Overlay, { data, keyStart, keyEnd }: PlainPut): StoreNeed {

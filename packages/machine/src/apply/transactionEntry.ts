@@ -4,6 +4,7 @@ import {
   type KeptReply,
   type KvError,
   type Judgement,
+  type Op,
   passesFence,
   refuse,
   type Reply,
@@ -24,8 +25,8 @@ import { keepAnswer } from '../state/keepAnswer.js'
 import type { Machine } from '../state/machine.js'
 import { openSession } from '../state/openSession.js'
 import { guardRefusal } from '../state/quota.js'
-import { type JudgedShard, judgeOp } from '../transactions/transactionJudgement.js'
-import { writePart } from '../transactions/transactionPart.js'
+import { type JudgedShard, judgeOp, judgeOpNow } from '../transactions/transactionJudgement.js'
+import { writePart, writePutsNow } from '../transactions/transactionPart.js'
 import { type Applied, type CommittedEntry, finish, type Worked, writeRevisions } from './apply.js'
 
 /**
@@ -91,6 +92,38 @@ export function* workTransaction(
     case 'note':
       return done(entry, at, transaction, task.reply)
   }
+}
+
+/**
+ * The same without generators, which cost more than most of these entries. Null: the entry needs the store, is refused, or is
+ * not a simple one. Nothing has happened then. The result is never a long command.
+ */
+export function workTransactionAtOnce(
+  machine: Machine,
+  overlay: Overlay,
+  at: CommittedEntry,
+  transaction: TransactionEntry,
+): Worked | null {
+  const { task } = transaction
+  if (task.kind === 'refuse' || machine.applying !== 0) return null
+  const entry = openEntry(machine, overlay, stampOf(task))
+  if (task.kind === 'note') return done(entry, at, transaction, task.reply)
+  if (task.work.kind !== 'op') return null
+  const { op } = task.work
+  const view = commandView(machine, overlay, null)
+  if (task.kind === 'carryOut')
+    return writePutsNow(entry, view, op, task.branches) ? done(entry, at, transaction, task.reply) : null
+  const judgement = isSurelyAllowed(machine, at, op) ? judgeOpNow(judgedShard(machine, view), op) : null
+  return judgement === null ? null : done(entry, at, transaction, task.reply(judgement))
+}
+
+function isSurelyAllowed(machine: Machine, at: CommittedEntry, op: Op): boolean {
+  const { authRevision, writable } = at.header ?? commandHeader(at.data)
+  return (
+    writable === undefined &&
+    passesFence(machine.authFence, authRevision) &&
+    guardRefusal(machine, { kind: 'write', op }) === null
+  )
 }
 
 const stampOf = (task: TransactionTask): Revision | null => (task.kind === 'carryOut' ? task.revision : null)

@@ -91,6 +91,16 @@ export function* judgePiece(shard: PieceSource, compare: Compare): Step<PieceVer
   }
 }
 
+/** The same if the shard has none of its keys, or its only key is in memory; otherwise undefined. */
+export function judgePieceNow(shard: PieceSource, compare: Compare): PieceVerdict | undefined {
+  const range = intersectRanges(compare.range, shard.range)
+  if (isEmptyRange(range)) return 'none'
+  const kv = isPoint(range) ? lookupNow(shard.view, range.start, shard.revision) : undefined
+  if (kv === undefined) return undefined
+  if (kv === null) return 'none'
+  return holdsForKey(compare, kv) ? 'holds' : 'fails'
+}
+
 /** Whether a compare holds, by what all shards say of it. */
 export function joinVerdicts(compare: Compare, verdicts: readonly PieceVerdict[]): boolean {
   if (verdicts.includes('fails')) return false

@@ -1,6 +1,6 @@
 import { rangeContains, unreachable, type KeyRange } from '@kvorum/model'
 import type { OperationCounts } from '../state/operationCounts.js'
-import { leavesOf, type Plan } from './txn.js'
+import type { Leaf, Plan } from './txn.js'
 
 export function countPlan(counts: OperationCounts, plan: Plan): void {
   if (countLeaves(counts, plan) > 1) counts.txns++
@@ -10,11 +10,12 @@ export function countPlan(counts: OperationCounts, plan: Plan): void {
  * One shard's share of a plan over several. Each operation counts in the shard that has its first key, and the transaction counts
  * with its first operation, so a node that has all these shards counts everything once.
  */
-export function countPart(counts: OperationCounts, plan: Plan, range: KeyRange): void {
-  const leaves = leavesOf(plan)
-  const own = leaves.filter(({ op }) => rangeContains(range, op.kind === 'put' ? op.key : op.range.start))
-  for (const leaf of own) countLeaves(counts, leaf)
-  if (leaves.length > 1 && own[0] === leaves[0]) counts.txns++
+export function countPart(counts: OperationCounts, leaves: readonly Leaf[], range: KeyRange): void {
+  for (const leaf of leaves) {
+    if (!rangeContains(range, leaf.op.kind === 'put' ? leaf.op.key : leaf.op.range.start)) continue
+    countLeaves(counts, leaf)
+    if (leaves.length > 1 && leaf === leaves[0]) counts.txns++
+  }
 }
 
 function countLeaves(counts: OperationCounts, plan: Plan): number {

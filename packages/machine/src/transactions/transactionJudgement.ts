@@ -17,7 +17,7 @@ import {
 import { lookup } from '../reads/visible.js'
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
-import { judgePiece, joinVerdicts } from './compare.js'
+import { judgePiece, judgePieceNow, joinVerdicts } from './compare.js'
 
 /**
  * An operation over several shards is decided by what each of them says of its own keys, when it has locked them. The
@@ -43,6 +43,16 @@ export function* judgeOp(shard: JudgedShard, op: Op): Step<Judgement> {
     const keyExists = asksKey && (yield* lookup(shard.view, put.key, shard.revision)) !== null
     puts.push(factsOf(shard, put, isOwn, keyExists))
   }
+  return { compares, puts, compactRevision: shard.compactRevision }
+}
+
+/** The same for compares of single keys that are in memory, and puts that keep nothing of the old version. Otherwise null. */
+export function judgeOpNow(shard: JudgedShard, op: Op): Judgement | null {
+  const compares = comparesOf(op).map(compare => judgePieceNow(shard, compare))
+  const all = putsOf(op)
+  if (!compares.every(verdict => verdict !== undefined)) return null
+  if (all.some(put => put.ignoreValue || put.ignoreLease)) return null
+  const puts = all.map(put => factsOf(shard, put, rangeContains(shard.range, put.key), false))
   return { compares, puts, compactRevision: shard.compactRevision }
 }
 

@@ -15,18 +15,17 @@ import {
 } from '@kvorum/model'
 import { mergeRanges, partOfRange } from '../reads/mergeRanges.js'
 import type { Reader } from '../reads/reader.js'
+import { lookupNow } from '../reads/visible.js'
 import type { Step } from '../rows/step.js'
 import type { View } from '../rows/view.js'
-import type { EntryWrites } from '../state/entryWrites.js'
+import { type EntryWrites, isFull, writePut } from '../state/entryWrites.js'
 import { countPart } from './countPlan.js'
-import { leavesOf, openRun, type Plan, runPlan } from './txn.js'
+import { type Leaf, leavesOf, openRun, OPERATIONS_PER_TURN, type Plan, runPlan, versionAfter } from './txn.js'
 
 /**
  * One shard's part of an operation over several, whose branches are chosen. What it writes is done by every replica when
  * it applies the outcome; what it answers is read by the leader, at the same revision, as often as it is asked.
  */
-
-type Leaf = Extract<Plan, { kind: 'leaf' }>
 
 /** The operation with its branches taken. Positions count over the whole of it, so that no two shards' collide. */
 export function planBranches(op: Op, branches: readonly boolean[]): Plan {
@@ -76,7 +75,24 @@ export function* writePart(entry: EntryWrites, view: View, op: Op, branches: rea
   const source = { view, revision: before, compactRevision: machine.compactRevision }
   const written = yield* runPlan(openRun(source, plan, entry, Infinity), plan)
   assert(written.ok, () => 'a part that only writes was refused')
-  countPart(machine.counts, whole, machine.range)
+  countPart(machine.counts, leavesOf(whole), machine.range)
+}
+
+/** The same for a short part that only puts keys that are in memory. False: it is another one, and `entry` must be thrown away. */
+export function writePutsNow(entry: EntryWrites, view: View, op: Op, branches: readonly boolean[]): boolean {
+  const { machine, revision } = entry
+  const leaves = leavesOf(planBranches(op, branches))
+  if (leaves.length >= OPERATIONS_PER_TURN) return false
+  for (const leaf of leaves) {
+    if (leaf.op.kind === 'range' || pieceOf(leaf, machine.range) === null) continue
+    if (leaf.op.kind === 'delete') return false
+    const old = lookupNow(view, leaf.op.key, Math.max(revision - 1, machine.revision))
+    if (old === undefined) return false
+    writePut(entry, leaf.position, versionAfter(leaf.op, old, revision), old)
+    if (isFull(entry)) return false
+  }
+  countPart(machine.counts, leaves, machine.range)
+  return true
 }
 
 /**

@@ -52,7 +52,7 @@ export function unchangedAt(reply: OpReply, revision: Revision): OpReply {
   return { ...reply, revision, before: revision, responses }
 }
 
-type Leaf = Extract<Plan, { kind: 'leaf' }>
+export type Leaf = Extract<Plan, { kind: 'leaf' }>
 
 export function leavesOf(plan: Plan, into: Leaf[] = []): Leaf[] {
   if (plan.kind === 'leaf') into.push(plan)
@@ -76,7 +76,7 @@ export interface Run {
 }
 
 /** After so many operations a transaction lets others have their turn, also if it had nothing to fetch. */
-const OPERATIONS_PER_TURN = 256
+export const OPERATIONS_PER_TURN = 256
 
 export const openRun = (
   { view, revision, compactRevision }: Omit<RangeSource, 'own'>,
@@ -174,15 +174,7 @@ function* runPut(run: Run, op: PutOp, position: number): Step<Result<OpReply>> {
     run.charge += chargeOf(old)
     if (run.charge > run.responseBytesMax) return refuse('responseTooLarge')
   }
-  const { mod } = run
-  const kv: KeyValue = {
-    key: op.key,
-    create: old?.create ?? mod,
-    mod,
-    version: (old?.version ?? 0) + 1,
-    value: op.ignoreValue && old !== null ? old.value : op.value,
-    lease: op.ignoreLease && old !== null ? old.lease : op.lease,
-  }
+  const kv = versionAfter(op, old, run.mod)
   addOwnPut(own, kv)
   if (entry !== null) {
     writePut(entry, position, kv, old)
@@ -193,6 +185,15 @@ function* runPut(run: Run, op: PutOp, position: number): Step<Result<OpReply>> {
   }
   return ok({ kind: 'put', prev: op.prevKv ? old : null })
 }
+
+export const versionAfter = (op: PutOp, old: KeyValue | null, mod: Revision): KeyValue => ({
+  key: op.key,
+  create: old?.create ?? mod,
+  mod,
+  version: (old?.version ?? 0) + 1,
+  value: op.ignoreValue && old !== null ? old.value : op.value,
+  lease: op.ignoreLease && old !== null ? old.lease : op.lease,
+})
 
 function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpReply>> {
   const prevs: KeyValue[] = []

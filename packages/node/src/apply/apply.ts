@@ -19,6 +19,7 @@ import {
   keysSnapshot,
   showCommand,
   type Applied,
+  type Step,
 } from '@kvorum/machine'
 import {
   accountEnd,
@@ -55,6 +56,7 @@ import { oracleTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
 import { fatal, hurryDuties, note, type Group, type NodeState, type Turn } from '../state/state.js'
 import { runTask, type Work } from '../store/tasks.js'
+import { isTransactional } from '../transactions/entries.js'
 import { answerFence, fenceHere, releaseFences } from '../transactions/fencing.js'
 import { waitForLocks } from '../transactions/lockOrder.js'
 import { answerAlarm, recheckAlarms } from '../requests/alarmChanges.js'
@@ -66,6 +68,7 @@ import { earlierProposalsLost, proposalLost } from './lostProposal.js'
 import { applyPut } from './putApply.js'
 import { applyShardEntry, needsRevision, NOTHING_CAME, type ShardOutcome } from './shardApply.js'
 import { noticeSlowApply } from './slowApply.js'
+import { applyTransactionEntry } from './transactionApply.js'
 import { absorbHere, frozenRight } from '../replicas/absorbHere.js'
 import { countCorrected } from '../shards/measuring.js'
 import { freezeApplied, resumeMerge } from '../shards/merging.js'
@@ -237,39 +240,43 @@ function applyBatch(turn: Turn, group: Group): void {
     if (putNext(turn, group)) continue
     const pending = applying.batch[applying.at]!
     if (waitsForRight(turn, group, pending)) break
-    const progress = { inLoop: true, done: false }
     turn.applyBytesLeft -= chargeOf(pending.entry)
-    applying.waiting = true
     if (applying.at > 0) applying.since = turn.now
-    runTask(
-      turn,
-      applyingWork(group, {
-        step: applyEntry(turn, group, pending),
-        done: (later, outcome) => {
-          noticeSlowApply(later, group, pending, applying.since)
-          const isHidden = outcome.kind === 'worked' && isLong(outcome.worked)
-          const hidden = isHidden ? hiddenCommand(group) : null
-          if (hidden !== null && isHidden) {
-            // Nothing behind it is applied before it is shown; `driveHidden` goes on from here.
-            hidden.worked = outcome.worked
-            hidden.workedAt = later.now
-            later.touched.add(group)
-            return
-          }
-          entryWorked(later, group, pending, outcome)
-          progress.done = true
-          // What needed more rows comes back in a later turn, and takes the rest of the batch with it.
-          if (!progress.inLoop) applyBatch(later, group)
-        },
-      }),
-    )
-    progress.inLoop = false
-    if (!progress.done) break
+    const begun = beginEntry(turn, group, pending)
+    if ('kind' in begun) {
+      noticeSlowApply(turn, group, pending, applying.since)
+      entryWorked(turn, group, pending, begun)
+    } else if (!runEntry(turn, group, pending, begun)) break
   }
   // The row lists all shards, so it is written once for all entries. None of them waits: nobody sees the rows in between.
   if (machine.meta !== null && machine.applied > before)
     overlayPut(turn.state.overlay, { key: META_ROW, value: encodeMetaState(machine.meta) })
   batchApplied(turn, group)
+}
+
+/** Whether the entry is done. If it is not, it goes on in a later turn, and takes the rest of the batch with it. */
+function runEntry(turn: Turn, group: Group, pending: Pending, step: Step<ShardOutcome>): boolean {
+  const { applying } = group
+  const progress = { inLoop: true, done: false }
+  applying.waiting = true
+  const done = (later: Turn, outcome: ShardOutcome): void => {
+    noticeSlowApply(later, group, pending, applying.since)
+    const isHidden = outcome.kind === 'worked' && isLong(outcome.worked)
+    const hidden = isHidden ? hiddenCommand(group) : null
+    if (hidden !== null && isHidden) {
+      // Nothing behind it is applied before it is shown; `driveHidden` goes on from here.
+      hidden.worked = outcome.worked
+      hidden.workedAt = later.now
+      later.touched.add(group)
+      return
+    }
+    entryWorked(later, group, pending, outcome)
+    progress.done = true
+    if (!progress.inLoop) applyBatch(later, group)
+  }
+  runTask(turn, applyingWork(group, { step, done }))
+  progress.inLoop = false
+  return progress.done
 }
 
 function waitsForRight(turn: Turn, group: Group, pending: Pending): boolean {
@@ -308,12 +315,8 @@ function batchApplied(turn: Turn, group: Group): void {
   resumeMerge(turn, group)
 }
 
-function* applyEntry(
-  turn: Turn,
-  group: Group,
-  pending: Pending,
-): Generator<StoreNeed, ShardOutcome, StoreAnswer> {
-  const { entry } = pending
+function beginEntry(turn: Turn, group: Group, pending: Pending): ShardOutcome | Step<ShardOutcome> {
+  const { entry, command } = pending
   const { machine } = group
   assert(
     entry.index === machine.applied + 1,
@@ -321,7 +324,10 @@ function* applyEntry(
   )
   // The meta group's commands are small, and have no effect before `entryWorked`.
   if (machine.meta !== null) return NOTHING_CAME
-  return yield* applyShardEntry(machine, turn.state.overlay, pending)
+  // `applyShardEntry` does the same, but as a generator.
+  if (command !== null && isTransactional(command))
+    return applyTransactionEntry(machine, turn.state.overlay, pending, command)
+  return applyShardEntry(machine, turn.state.overlay, pending)
 }
 
 /** The entry's work is done and may be seen. */
@@ -436,9 +442,9 @@ function stampIn({ command, header }: Pending): Revision | null {
  * of a write, which another replica may not have applied yet.
  */
 function account(state: NodeState, { id }: Group, { command, header, commits }: Pending): void {
-  if (commits !== null) state.accounted = accountEnd(state.accounted, id, commits)
+  if (commits !== null) accountEnd(state.accounted, id, commits)
   else if (command !== null && needsRevision(command) && header?.stamp !== undefined)
-    state.accounted = accountWrite(state.accounted, header.stamp)
+    accountWrite(state.accounted, header.stamp)
 }
 
 function answerProposal(

@@ -48,6 +48,6 @@ const rowsOf = ({ gets, scans }: StoreNeed): number =>
 function needOf(shard: Machine, overlay: Overlay, pending: Pending): StoreNeed {
   // Asking a put for its command would decode it.
   if (pending.put !== null) return prefetchPut(overlay, pending.put)
-  const { command, header } = pending
-  return command === null ? NOTHING : notInMemory(overlay, prefetch(shard, command, header))
+  const { command, header, work } = pending
+  return command === null ? NOTHING : notInMemory(overlay, prefetch(shard, command, header, work))
 }

@@ -32,7 +32,7 @@ export function applyPut(turn: Turn, group: Group, entry: Entry, put: PlainPut):
   if (raft !== null && raft.role === 'leader' && entry.term === raft.term) armLeases(turn, group)
   if (stamp !== null) {
     revisionEntryApplied(turn, group, entry, stamp, null)
-    state.accounted = accountWrite(state.accounted, stamp)
+    accountWrite(state.accounted, stamp)
     noteApplied(turn, group, stamp, isWatched ? { revision: stamp, events, positions: ONLY_OPERATION } : null)
   } else if (hub !== undefined) publishPut(turn, hub, shard.revision, events)
   const proposal = group.proposals.get(entry.index)

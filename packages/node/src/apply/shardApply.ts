@@ -17,10 +17,8 @@ import {
   applyRefused,
   applyRevisions,
   applySplit,
-  attachedLocks,
   isAttachedElsewhere,
   workCommand,
-  workTransaction,
   type Applied,
   type Machine,
   type Overlay,
@@ -42,8 +40,9 @@ import {
 import { isJoint } from '@kvorum/raft'
 import type { Pending } from '../state/applying.js'
 import { isFrozen, type GroupMachine } from '../state/groupMachine.js'
-import { isTransactional, leaseToLock, transactionEntry } from '../transactions/entries.js'
+import { isTransactional } from '../transactions/entries.js'
 import { applyMergeEntry } from './mergeApply.js'
+import { applyTransactionEntry } from './transactionApply.js'
 
 /**
  * Carrying out an entry of a shard's log. Placement knows which revision a write gets and whether it may be carried
@@ -103,23 +102,8 @@ export function* applyShardEntry(
   if (command !== null && needsRevision(command) && isFrozen(machine))
     return { kind: 'merge', applied: applyRefused(shard, overlay, entry, refuse('staleRoute').error) }
   if (command !== null && isTransactional(command)) {
-    const lease = leaseToLock(command)
-    const attached = lease === null ? [] : yield* attachedLocks(shard, overlay, prefetched, lease)
-    const transaction = transactionEntry(machine, entry, command, attached)
-    if ('wait' in transaction) {
-      applyNoop(shard, overlay, entry)
-      return { kind: 'wait', behind: transaction.wait }
-    }
-    const worked = yield* workTransaction(
-      shard,
-      overlay,
-      { index, term, data, command, header, stamp: null },
-      prefetched,
-      transaction.entry,
-    )
-    pending.endsLease = transaction.endsLease
-    pending.commits = transaction.commits
-    return { kind: 'worked', worked }
+    const applied = applyTransactionEntry(machine, overlay, pending, command)
+    return 'kind' in applied ? applied : yield* applied
   }
   const stamp = header?.stamp ?? null
   if (command !== null && needsRevision(command)) {

@@ -2,6 +2,7 @@ import {
   commandHeader,
   commandLevel,
   decodeShardCommand,
+  decodeWork,
   MalformedError,
   plainPut,
   type CommandHeader,
@@ -13,6 +14,7 @@ import {
   type PlainPut,
   type ShardCommand,
   type Term,
+  type TransactionWork,
 } from '@kvorum/model'
 import type { Machine, Prefetched, Worked } from '@kvorum/machine'
 import { decodeMetaCommand, metaCommandLevel, type Ended } from '@kvorum/placement'
@@ -56,6 +58,7 @@ export class Pending {
   /** The frozen shard that it absorbs; null: none. */
   right: Machine | null = null
   #decoded: Decoded | null
+  #work: TransactionWork | null = null
 
   constructor(entry: Entry, put: PlainPut | null, decoded: Decoded | null) {
     this.entry = entry
@@ -70,6 +73,13 @@ export class Pending {
 
   get header(): CommandHeader | null {
     return this.#decode().header
+  }
+
+  /** Of a prepare; null for all other entries. */
+  get work(): TransactionWork | null {
+    const { command } = this
+    if (command?.kind === 'prepare') this.#work ??= decodeWork(command.prepare.work)
+    return this.#work
   }
 
   #decode(): Decoded {

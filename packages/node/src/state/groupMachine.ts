@@ -25,7 +25,7 @@ import {
   FIRST_REVISION,
   loadMetaState,
   META_ROW,
-  NONE_ACCOUNTED,
+  noneAccounted,
   ORACLE_REVISIONS,
   PLAIN_REVISIONS,
   type MetaState,
@@ -142,7 +142,7 @@ function* loadShard(
     yield* expectNoRows(options, loaded?.applying ?? 0)
   const first = descriptor === undefined ? null : votersOf(descriptor.replicas)
   machine.shard = loaded ?? createMachine(options)
-  state.accounted = NONE_ACCOUNTED
+  state.accounted = noneAccounted()
   group.range = machine.shard.range
   // From the first row on the state says with whom it began: a snapshot of it is for those who cannot know.
   if (loaded === null && first !== null) foundConfig(machine.shard, state.overlay, encodeConfig(first))

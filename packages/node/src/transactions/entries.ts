@@ -51,6 +51,7 @@ import {
   type ShardRevisions,
   type Transactions,
 } from '@kvorum/placement'
+import type { Pending } from '../state/applying.js'
 import type { GroupMachine } from '../state/groupMachine.js'
 
 /**
@@ -82,14 +83,14 @@ export interface WaitsForLocks {
 /** What the entry does here. */
 export function transactionEntry(
   machine: GroupMachine,
-  entry: Entry,
+  pending: Pending,
   command: TransactionCommand,
   attached: readonly KeyRange[],
 ): TransactionNews | WaitsForLocks {
   const { transactions } = machine.revisions
   switch (command.kind) {
     case 'prepare': {
-      const prepared = prepareEntry(machine, entry, command, attached)
+      const prepared = prepareEntry(machine, pending.entry, command, pending.work!, attached)
       return 'wait' in prepared ? prepared : plain(prepared)
     }
     case 'decide':
@@ -136,12 +137,12 @@ function prepareEntry(
   machine: GroupMachine,
   { index, data }: Entry,
   { prepare, after, endedBelow, shared }: PrepareCommand,
+  work: TransactionWork,
   attached: readonly KeyRange[],
 ): TransactionEntry | WaitsForLocks {
   const { shard } = machine
   assert(shard !== null, () => 'a transaction is prepared without a state machine')
   const known = acknowledge(machine.revisions.transactions, prepare.id, endedBelow)
-  const work = decodeWork(prepare.work)
   const session = isOperation(work) ? (work.session?.tag ?? null) : null
   const claimed = session === null || isHere(known, prepare.id) ? null : claimHere(shard, known, session)
   if (claimed !== null && claimed.kind !== 'first') {

@@ -4,13 +4,13 @@ import { withLast } from './withLast.js'
 
 /**
  * The revisions that one node has applied completely, in whichever of its replicas. The oracle hands out no revision twice, so
- * nothing else can come at one of these, in any shard.
+ * nothing else can come at one of these, in any shard. The lists are long under load, so they are changed in place.
  */
 export interface Accounted {
   /** Lowest first, with a gap after each. */
-  readonly runs: readonly Run[]
-  /** Transactions that only some of their shards have applied on this node, oldest first. */
-  readonly partial: readonly PartlyApplied[]
+  readonly runs: Run[]
+  /** Transactions that only some of their shards have applied on this node, lowest first. */
+  readonly partial: PartlyApplied[]
 }
 
 interface Run {
@@ -19,7 +19,8 @@ interface Run {
 }
 
 interface PartlyApplied {
-  readonly revision: Revision
+  /** Its revision, under the name that lets both lists be searched alike. */
+  readonly first: Revision
   /** Participants, and heirs that are known so far, that have not applied it. */
   readonly waiting: readonly GroupId[]
   /** An heir may apply it before the shard that names the heir does. */
@@ -27,30 +28,29 @@ interface PartlyApplied {
 }
 
 /** Also what is left when a replica gets a new state: that may be from before a split whose right half applied some of them. */
-export const NONE_ACCOUNTED: Accounted = { runs: [], partial: [] }
+export const noneAccounted = (): Accounted => ({ runs: [], partial: [] })
 
 /** A write to one shard was carried out at its stamp. */
-export const accountWrite = ({ runs, partial }: Accounted, stamp: Revision): Accounted => ({
-  runs: withRevision(runs, stamp),
-  partial,
-})
+export const accountWrite = ({ runs }: Accounted, stamp: Revision): void => addRevision(runs, stamp)
 
 /** A transaction has ended in `group`. Its revision is accounted for once it has in all participants and their heirs. */
-export function accountEnd(accounted: Accounted, group: GroupId, ended: Omit<Ended, 'state'>): Accounted {
+export function accountEnd({ runs, partial }: Accounted, group: GroupId, ended: Omit<Ended, 'state'>): void {
   const { released, outcome, heirs } = ended
-  if (released === null || outcome?.kind !== 'commit') return accounted
-  const { runs, partial } = accounted
+  if (released === null || outcome?.kind !== 'commit') return
   const { revision } = outcome
-  const at = partial.findLastIndex(other => other.revision === revision)
-  const before: PartlyApplied =
-    at < 0 ? { revision, waiting: released.participants, applied: [] } : partial[at]!
+  const at = lastAtOrBelow(partial, revision)
+  const isKnown = at >= 0 && partial[at]!.first === revision
+  const before = isKnown ? partial[at]! : { waiting: released.participants, applied: [] as GroupId[] }
   const newHeirs = heirs.filter(heir => !before.applied.includes(heir))
   const waiting = before.waiting.concat(newHeirs).filter(shard => shard !== group)
-  const applied = withLast(before.applied, group)
-  const others = at < 0 ? partial : partial.toSpliced(at, 1)
-  return waiting.length === 0
-    ? { runs: withRevision(runs, revision), partial: others }
-    : { runs, partial: bounded(withLast(others, { revision, waiting, applied })) }
+  if (isKnown) partial.splice(at, 1)
+  if (waiting.length === 0) return addRevision(runs, revision)
+  partial.splice(isKnown ? at : at + 1, 0, {
+    first: revision,
+    waiting,
+    applied: withLast(before.applied, group),
+  })
+  bound(partial)
 }
 
 /**
@@ -62,29 +62,33 @@ export function resolvedByNode({ runs }: Accounted, resolved: Revision): Revisio
   return at < 0 ? resolved : Math.max(resolved, runs[at]!.last)
 }
 
-function withRevision(runs: readonly Run[], revision: Revision): readonly Run[] {
+function addRevision(runs: Run[], revision: Revision): void {
   const at = lastAtOrBelow(runs, revision)
   const below = at < 0 ? undefined : runs[at]
   const above = runs[at + 1]
-  if (below !== undefined && below.last >= revision) return runs
+  if (below !== undefined && below.last >= revision) return
   const joinsBelow = below?.last === revision - 1
   const joinsAbove = above?.first === revision + 1
   const run = { first: joinsBelow ? below.first : revision, last: joinsAbove ? above.last : revision }
-  return bounded(runs.toSpliced(joinsBelow ? at : at + 1, Number(joinsBelow) + Number(joinsAbove), run))
+  if (joinsBelow !== joinsAbove) runs[joinsBelow ? at : at + 1] = run
+  else if (joinsBelow) runs.splice(at, 2, run)
+  else runs.splice(at + 1, 0, run)
+  bound(runs)
 }
 
 /** By halves: every read of an idle shard asks about a revision that may lie below all runs. */
-function lastAtOrBelow(runs: readonly Run[], revision: Revision): number {
+function lastAtOrBelow(sorted: readonly { readonly first: Revision }[], revision: Revision): number {
   let low = 0
-  let high = runs.length
+  let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (runs[middle]!.first <= revision) low = middle + 1
+    if (sorted[middle]!.first <= revision) low = middle + 1
     else high = middle
   }
   return low - 1
 }
 
 /** Forgetting is safe: it leaves a gap, and a shard asks its leader about that. */
-const bounded = <Item>(items: readonly Item[]): readonly Item[] =>
-  items.length > LIMITS.accountedMax ? items.slice(1) : items
+function bound(items: unknown[]): void {
+  if (items.length > LIMITS.accountedMax) items.shift()
+}

@@ -135,7 +135,7 @@ function snapshotSteps(context: Context, world: World, watch: WatchWorld, emit: 
       const next = placed(context, {
         ...watch,
         replicas,
-        accounted: context.rules.NONE_ACCOUNTED,
+        accounted: context.rules.noneAccounted(),
         stranded: true,
       })
       return come(context, { ...world, snapshots }, next)
@@ -202,11 +202,12 @@ function account(
   entry: Entry,
   applied: Applied,
 ): Accounted {
-  if (applied.kind === 'ended') return rules.accountEnd(before, group, applied.ended)
+  const accounted = { runs: [...before.runs], partial: [...before.partial] }
+  if (applied.kind === 'ended') rules.accountEnd(accounted, group, applied.ended)
   const isCarriedOut = applied.kind === 'written' || applied.kind === 'leaseEnded'
-  return isCarriedOut && entry.kind === 'write' && entry.stamp !== null
-    ? rules.accountWrite(before, entry.stamp)
-    : before
+  if (isCarriedOut && entry.kind === 'write' && entry.stamp !== null)
+    rules.accountWrite(accounted, entry.stamp)
+  return accounted
 }
 
 /** What the watcher may rely on now is told, and what can be emitted is. */

@@ -270,7 +270,7 @@ function initialWatch(rules: Rules, shards: readonly Shard[]): WatchWorld {
     ),
     replicas: shards.map(({ group, end }) => ({ group, applied: 0, replica: end })),
     inbox: [],
-    accounted: rules.NONE_ACCOUNTED,
+    accounted: rules.noneAccounted(),
     delivered: 0,
     told: 0,
     lostUpTo: 0,
