@@ -3,6 +3,7 @@ import { assert } from '@kvorum/model'
 /** Up to this length, a loop over ASCII is quicker than calls into native code. */
 export const SHORT_TEXT_BYTES = 64
 
+const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
 /** Takes a bigint apart without making new ones. */
 const WORD = new DataView(new ArrayBuffer(8))
 
@@ -64,10 +65,10 @@ export class WireWriter {
   }
 
   id(value: bigint): void {
+    if (value >= 0n && value <= SAFE_MAX) return this.varint(Number(value))
     WORD.setBigUint64(0, value)
     const upper = WORD.getUint32(0)
     const lower = WORD.getUint32(4)
-    if (upper < 2 ** 21) return this.varint(upper * 2 ** 32 + lower)
     // 28 + 28 + 8 bits, so that the loops below work on small integers
     const low = lower & 0xfffffff
     const middle = (lower >>> 28) | ((upper & 0xffffff) << 4)

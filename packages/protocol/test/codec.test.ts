@@ -238,6 +238,12 @@ t.test('every message goes there and back, and another implementation agrees', a
   }
 })
 
+t.test('an id that JavaScript code passes as a number is written like a bigint', async t => {
+  const out = new WireWriter(1)
+  out.id(300 as never)
+  t.equal(hex(out.finish()), hex(varint(300n)))
+})
+
 t.test('integers keep their bits, counts saturate', async t => {
   fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), value => {

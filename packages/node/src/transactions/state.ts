@@ -56,7 +56,7 @@ export interface ClientTransaction {
   readonly age: TransactionAge
   /** Null: the task names no keys. */
   readonly footprint: Footprint | null
-  /** Those of all keys in the footprint. Here they can be compared without following a pointer, for each admitted transaction. */
+  /** A copy of the footprint's bits for all its keys. Every new transaction is compared with them, so they are kept at hand. */
   readonly keyBits: number
   tries: number
   /** Where its leases may have keys outside the home, as earlier tries found out; see leaseRights.ts. */
