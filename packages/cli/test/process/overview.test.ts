@@ -28,7 +28,11 @@ t.test('every member tells what all of them say of themselves, and who is gone',
   const look = async <Value>(path: string): Promise<Value> =>
     (await fetch(`${address}${path}`)).json() as Promise<Value>
 
-  const whole = await look<ClusterReport>('/cluster')
+  // Just after the start, one leader hands over to the other, and for that moment no member is ready.
+  const whole = await until('all members are ready', async () => {
+    const found = await look<ClusterReport>('/cluster')
+    return found.members.some(({ report }) => report?.isReady === false) ? null : found
+  })
   t.equal(whole.members.length, 3)
   for (const { name, report, silence } of whole.members)
     t.match({ report, silence }, { silence: '', report: { isReady: true, slowness: null } }, name)
