@@ -193,10 +193,21 @@ t.test('a lost stream: reads are repeated, of writes nothing is known', async t 
   const put = failure(db.put('k', 'v'))
   const get = db.get('k')
   await until(() => heard.calls.length === 2, 'both are there')
+  // After a short back-off the retry opens a new stream. After a longer one it goes by itself.
+  const methods: number[] = []
+  server.duplex(PIPE, stream => {
+    stream.write({ calls_max: 100 })
+    stream.on('data', ({ calls }: pb.PipeRequest) => {
+      methods.push(...calls.map(({ method }) => method))
+      stream.write({ answers: calls.map(({ number }) => ({ number, response: rangeResponse('again') })) })
+    })
+    stream.on('end', () => stream.end())
+  })
   server.cut()
   t.match(await put, { code: 'ERR_KV_UNAVAILABLE', outcome: 'unknown', retryable: false })
   t.equal((await get)?.text(), 'again')
   t.equal(server.count(PUT), 0)
+  t.notOk(methods.includes(pb.PipedMethod.PUT))
 })
 
 t.test('a server that ends the stream, or breaks its rules, has lost its calls', async t => {
