@@ -65,10 +65,13 @@ export const fillDisk: Fault = async (rig, node) => {
   const from = node.log.length
   await holds(`${node.plan.name} to report a full disk`, async () => {
     await disk.fill()
-    return node.log.includes('The disk is full', from) || STORE_WITHOUT_SPACE.test(node.log.slice(from))
+    return node.log.includes(DISK_FULL, from) || STORE_WITHOUT_SPACE.test(node.log.slice(from))
+  }).catch((error: unknown) => {
+    disk.free()
+    throw error
   })
   if (!STORE_WITHOUT_SPACE.test(node.log.slice(from)))
-    return { evidence: 'reports a full disk', heal: () => disk.free() }
+    return { evidence: 'reports a full disk', heal: () => freeDisk(rig, node) }
   await node.ended()
   node.surprises.pop()
   const heal = (): void => {
@@ -77,6 +80,14 @@ export const fillDisk: Fault = async (rig, node) => {
   }
   return { evidence: 'exited because its disk filled up during a write of its state store', heal }
 }
+
+/** A member looks for free space twice a second. If its disk were filled again before that, it would have nothing new to report. */
+async function freeDisk(rig: Rig, node: ServerProcess): Promise<void> {
+  rig.diskOf(node).free()
+  await node.logged(/Disk space is available again/, node.log.lastIndexOf(DISK_FULL))
+}
+
+const DISK_FULL = 'The disk is full'
 
 /** LevelDB cannot go on after a failed write, so the member has to exit (docs/operate/space.md). */
 const STORE_WITHOUT_SPACE = /state store could not be written: the disk is full/

@@ -36,11 +36,14 @@ export class Nemesis {
   /** If the fault hits only one member, it lasts until every workload has made progress in spite of it. */
   async strike(fault: Fault, target: Target | ServerProcess): Promise<void> {
     const injected = await this.#inject(fault, await this.#victims(target))
-    await Promise.all([
-      this.#hold(),
-      target === 'all' ? null : demandProgress(this.#workloads, 'during the fault'),
-    ])
-    await this.#heal(injected)
+    try {
+      await Promise.all([
+        this.#hold(),
+        target === 'all' ? null : demandProgress(this.#workloads, 'during the fault'),
+      ])
+    } finally {
+      await this.#heal(injected)
+    }
     await this.#recover()
   }
 
@@ -65,7 +68,13 @@ export class Nemesis {
   }
 
   async #inject(fault: Fault, victims: readonly ServerProcess[]): Promise<Injected[]> {
-    const injected = await allEnded(victims.map(node => fault(this.rig, node, this.random)))
+    const attempts = victims.map(node => fault(this.rig, node, this.random))
+    const injected = await allEnded(attempts).catch(async (error: unknown) => {
+      // The histories are still checked, and that needs every member.
+      await Promise.allSettled(attempts.map(async attempt => (await attempt).heal()))
+      await Promise.allSettled([this.#recover()])
+      throw error
+    })
     this.report(injected.map(({ evidence }, at) => `${victims[at]!.plan.name} ${evidence}`).join('; '))
     this.#faults++
     return injected

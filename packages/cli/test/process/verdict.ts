@@ -4,7 +4,7 @@ import { checkRevisionOrder, deletedKey, eventText, Truth, type KvHistory } from
 import type { Test } from 'tap'
 import type { Cluster } from './cluster.js'
 import type { Load } from './load.js'
-import { holds } from './until.js'
+import { DEADLINE_MS, holds } from './until.js'
 import { below, keyValueOf } from './workload.js'
 
 /** Anomalies in a report: the first ones say what happened. */
@@ -60,7 +60,9 @@ export async function viewOf(endpoint: string, revision: number, prefix = ''): P
   const db = below(client, prefix)
   try {
     const batches: WatchBatch[] = []
-    for await (const batch of db.watch({ all: true }, { from: 1, progress: true }).batches()) {
+    // A member that never gets there must not keep the test's process alive.
+    const signal = AbortSignal.timeout(2 * DEADLINE_MS)
+    for await (const batch of db.watch({ all: true }, { from: 1, progress: true, signal }).batches()) {
       batches.push(batch)
       if (batch.revision >= revision) break
     }
