@@ -236,7 +236,8 @@ function takeParcel(it: Turn, from: NodeId, parcel: Parcel): void {
       takeHello(it, peer, parcel, null)
       return
     case 'welcome':
-      receiveWelcome(it, from, parcel.identity, parcel.level)
+      // It may be left over from the peer's previous start, as another release. Every connection begins with a hello.
+      receiveWelcome(it, from, parcel.identity, peer.helloLevel ?? parcel.level)
       welcomedDirectly(it, peer)
       return
     case 'refused':
@@ -301,7 +302,7 @@ function takeHello(it: Turn, peer: Peer, hello: Hello, through: NodeId | null): 
   if (cluster !== it.state.options.cluster || node !== peer.node) return
   if (!receiveHello(it, node, identity, through)) return
   heardFrom(it, peer, through)
-  peer.level = level
+  peer.level = peer.helloLevel = level
   heardWhere(it, peer, peerUrls)
 }
 

@@ -9,7 +9,7 @@ import {
   nodeId,
   type GroupId,
 } from '@kvorum/model'
-import { joinAnswer } from '@kvorum/node'
+import { joinAnswer, type Parcel } from '@kvorum/node'
 import { encodeMetaCommand } from '@kvorum/placement'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { put } from './requests.js'
@@ -44,6 +44,44 @@ t.test(
     cluster.until(() => heard(a, b) === LEVEL)
   },
 )
+
+for (const [change, before, after] of [
+  ['an upgrade', LEVEL - 1, LEVEL],
+  ['a downgrade', LEVEL, LEVEL - 1],
+] as const) {
+  /** The third member is down, and is about to start as the other release. `late` is a welcome that it sent before. */
+  const restarting = () => {
+    const cluster = new MiniCluster({ levels: [LEVEL, LEVEL, before] })
+    const [a, b, c] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+    cluster.run(1_000)
+    const late = { kind: 'welcome', identity: a.state.identity, level: before } as const
+    const relayed: Parcel = { kind: 'relayed', from: c.id, identity: c.state.identity, message: late }
+    c.kill()
+    cluster.run(50)
+    c.options = { ...c.options, level: after }
+    return { cluster, a, b, c, late, relayed }
+  }
+
+  t.test(`a welcome from before ${change} arrives late on the old connection`, async t => {
+    const { cluster, a, c, late } = restarting()
+    c.restart()
+    cluster.run(1_000)
+    a.put({ kind: 'parcels', from: c.id, parcels: [late] })
+    cluster.run(1_000)
+    t.equal(heard(a, c), after)
+  })
+
+  t.test(`a welcome from before ${change} is relayed while the new start is being recorded`, async t => {
+    const { cluster, a, b, c, relayed } = restarting()
+    a.diskDelay = 500
+    c.restart()
+    cluster.until(() => a.state.peers.get(c.id)!.recording !== null && a.state.peers.get(c.id)!.listens)
+    cluster.run(100)
+    a.put({ kind: 'parcels', from: b.id, parcels: [relayed] })
+    cluster.run(5)
+    t.equal(heard(a, c), after)
+  })
+}
 
 const inUse = ({ state }: MiniNode): number => state.groups.get(META_GROUP)?.machine.meta?.level ?? 0
 const ended = ({ fatal }: MiniNode): boolean => fatal !== null

@@ -51,6 +51,8 @@ export interface Peer {
   listens: boolean
   /** What it knows, as it said last; the first one while it is away. It need not be known to this release. */
   level: Level
+  /** The level in its newest hello; null: none has arrived. Unlike a welcome, a hello says which start it comes from. */
+  helloLevel: Level | null
   /** The highest level that something there wants to use. */
   wanted: Level
   /** What its directory is marked with: no release that does not know that can open it. */
@@ -84,6 +86,7 @@ export const createPeer = (node: NodeId, urls: readonly string[], record: PeerRe
   trusted: false,
   listens: false,
   level: FIRST_LEVEL,
+  helloLevel: null,
   wanted: FIRST_LEVEL,
   kept: FIRST_LEVEL,
   slowUntil: -Infinity,
@@ -271,8 +274,10 @@ export const isTrustedAs = ({ trusted, record }: Peer, identity: BootIdentity): 
   trusted && record !== null && sameBoot(record, identity)
 
 /** What an earlier start of it said may come late through another member. */
-export const isOfEarlierStart = ({ record }: Peer, { incarnation, boot }: BootIdentity): boolean =>
-  record !== null && record.incarnation === incarnation && boot < record.boot
+export function isOfEarlierStart({ record, recording }: Peer, { incarnation, boot }: BootIdentity): boolean {
+  const newest = recording ?? record
+  return newest !== null && newest.incarnation === incarnation && boot < newest.boot
+}
 
 const sameBoot = (record: BootIdentity, identity: BootIdentity): boolean =>
   record.incarnation === identity.incarnation &&

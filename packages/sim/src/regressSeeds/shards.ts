@@ -501,4 +501,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     found:
       'a follower helped to commit a merge while its stalled store kept it from applying the split before',
   },
+  {
+    seed: 52002,
+    profile: 'leasedWrites',
+    draw: 14,
+    found: 'a late welcome from before an upgrade made a member look old, so the new level was never used',
+  },
 ]
