@@ -14,7 +14,7 @@ import { get, put, range } from '../workloads/requests.js'
 import type { Watchers } from '../workloads/watchers.js'
 import type { Workload } from '../workloads/workload.js'
 import { askHashes } from './memberHashes.js'
-import { rowsRepaired } from './repairs.js'
+import { restoreUnreadRows, rowsRepaired } from './repairs.js'
 import { hasWipedMember, isLost, sound, soundNodes } from './soundReplicas.js'
 import { followed, isLostFormer, isSettled, nothingLeft } from './whereabouts.js'
 import { isSpread } from './zones.js'
@@ -81,6 +81,7 @@ export function demandProgress(
 
 function demandWhole(cluster: Cluster): void {
   demand(cluster, 'damaged rows are replaced', 60 * SECOND, rowsRepaired(cluster))
+  restoreUnreadRows(cluster)
 }
 
 export function demand(cluster: Cluster, what: string, time: Micros, holds: () => boolean): void {

@@ -1,4 +1,12 @@
-import { CorruptRecordError, createReader, hashKv, overlaySnapshot, runStep } from '@kvorum/machine'
+import {
+  CorruptRecordError,
+  createReader,
+  hashKv,
+  inSnapshot,
+  overlaySnapshot,
+  runStep,
+} from '@kvorum/machine'
+import { compareBytes } from '@kvorum/model'
 import type { Cluster } from '../cluster/cluster.js'
 import { SECOND } from '../determinism/schedule.js'
 import type { SimNode } from '../node/simNode.js'
@@ -18,6 +26,22 @@ export function rowsRepaired(cluster: Cluster): () => boolean {
   let answered = false
   askHashes(cluster, rotten, () => (answered = true))
   return () => answered && rotten.every(isWhole)
+}
+
+/**
+ * Only the simulator runs several shards without an oracle. A hash then covers just the first, so nothing makes a member read a
+ * damaged row of the others. If it is still there it is restored, and the final checks apply to that replica too.
+ */
+export function restoreUnreadRows(cluster: Cluster): void {
+  if (cluster.plan.swarm.cluster.oracle) return
+  for (const { state, engine, flippedRows } of members(cluster)) {
+    const unhashed = cluster.dataGroups.slice(1).flatMap(id => state?.groups.get(id)?.machine.shard ?? [])
+    for (const { key, before, after } of flippedRows) {
+      const [stored] = engine.fetchSync({ gets: [key], scans: [] }).values
+      const isUnread = stored != null && compareBytes(stored, after) === 0
+      if (isUnread && unhashed.some(shard => inSnapshot(shard, key))) engine.corrupt(key, before)
+    }
+  }
 }
 
 /** Reads whole stores, so it looks only twice a second. */

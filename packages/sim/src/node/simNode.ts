@@ -38,6 +38,12 @@ import type { World } from './world.js'
 const NOTES_MAX = 40
 const COVER_AFTER: Micros = 50 * MILLISECOND
 
+export interface FlippedRow {
+  readonly key: Uint8Array
+  readonly before: Uint8Array
+  readonly after: Uint8Array
+}
+
 /**
  * One machine: a disk, a state store and a clock that survive, and the process that comes and goes on them. All
  * orders of the node are carried out as events of the schedule, as the production driver does with promises.
@@ -65,6 +71,8 @@ export class SimNode {
   /** Rows of its state store were damaged since it ran last, and ever. */
   rotten = false
   everRotten = false
+  /** Rows in which the simulator has flipped a bit. */
+  readonly flippedRows: FlippedRow[] = []
   /** Its directory was lost, ever: the others may refuse it for good. */
   wiped = false
   /** Groups that recovery found damaged in this life. */

@@ -255,6 +255,7 @@ export class Nemesis {
     node.engine = done.engine
     node.rotten = true
     node.everRotten = true
+    if (done.flip !== undefined) node.flippedRows.push(done.flip)
     coverage.mark(`rows: ${done.damage}`)
     this.#did('row rot', `n${node.station}, ${done.damage}`)
   }

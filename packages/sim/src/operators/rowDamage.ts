@@ -2,6 +2,7 @@ import { META_ROW } from '@kvorum/placement'
 import type { StoreRow } from '@kvorum/model'
 import { MemoryEngine } from '@kvorum/storage'
 import type { Random } from '../determinism/random.js'
+import type { FlippedRow } from '../node/simNode.js'
 
 /** What a disk does to a state store while nobody looks. */
 const DAMAGES = [
@@ -19,18 +20,19 @@ export function damageRows(
   engine: MemoryEngine,
   random: Random,
   isSharded: boolean,
-): { readonly engine: MemoryEngine; readonly damage: RowDamage } | null {
+): { readonly engine: MemoryEngine; readonly damage: RowDamage; readonly flip?: FlippedRow } | null {
   const damage = random.pick<RowDamage>(isSharded ? SHARD_DAMAGES : DAMAGES)
   if (damage === 'no row is left') return { engine: new MemoryEngine(), damage }
   const row = random.pick([null, ...rowsFor(engine, damage)])
   if (row === null) return null
   if (damage === 'the row of a shard is gone')
     engine.batchSync([{ key: row.key, value: null }], { sync: true })
-  else
-    engine.corrupt(
-      row.key,
-      damage === 'the row of the members is cut' ? row.value.subarray(0, 9) : flipped(row, random),
-    )
+  else if (damage === 'the row of the members is cut') engine.corrupt(row.key, row.value.subarray(0, 9))
+  else {
+    const flip = { key: row.key, before: row.value, after: flipped(row, random) }
+    engine.corrupt(flip.key, flip.after)
+    return { engine, damage, flip }
+  }
   return { engine, damage }
 }
 

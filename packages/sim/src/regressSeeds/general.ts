@@ -208,4 +208,10 @@ export const GENERAL_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'the checker took an unanswered delete of the last key of a lease for the work of a later revoke',
   },
+  {
+    seed: 53006,
+    profile: 'beats',
+    draw: 14,
+    found: 'the final check read a row that the simulator had damaged and no member had been asked to read',
+  },
 ]
