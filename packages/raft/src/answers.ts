@@ -60,7 +60,7 @@ export function onHeartbeatReply(raft: Raft, message: Extract<Message, { kind: '
   if (message.round <= raft.reads.round) progress.round = Math.max(progress.round, message.round)
   progress.hasState = !message.needSnapshot
   if (message.needSnapshot) progress.wantsSnapshot = true
-  else if (progress.kind !== 'snapshot') progress.wantsSnapshot = false
+  else noteState(raft, progress)
   if (progress.kind === 'probe' && progress.paused) {
     progress.paused = false
     raft.dirty = true
@@ -74,6 +74,12 @@ export function onHeartbeatReply(raft: Raft, message: Extract<Message, { kind: '
   confirmReads(raft)
   if (!message.needSnapshot) yieldIfLost(raft, progress)
   continueTransfer(raft, progress.id)
+}
+
+/** The follower has a state, so it is not installing any more. If the log has been purged past it meanwhile, it needs another snapshot soon. */
+function noteState(raft: Raft, progress: Progress): void {
+  if (progress.kind !== 'snapshot') progress.wantsSnapshot = false
+  progress.offerDue = Math.min(progress.offerDue, raft.now + raft.options.electionTimeoutMs)
 }
 
 /** How long after a sent snapshot another one is offered: installing takes its time. In election timeouts. */

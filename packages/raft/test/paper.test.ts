@@ -1281,6 +1281,26 @@ t.test('snapshots (thesis 5)', t => {
     t.strictSame(needs(12_000).snapshots, [2])
     t.end()
   })
+  t.test(
+    'a follower that has installed a snapshot gets the next one soon, if the log is purged past it',
+    t => {
+      const raft = settled({ base: { index: 5, term: 1 }, terms: [1, 1], term: 1, commit: 7, applied: 7 })
+      const offers = (now: number, needSnapshot: boolean): Ready['snapshots'] => {
+        receive(raft, 2, 2, { kind: 'heartbeatReply', round: 0, needSnapshot }, now)
+        receive(raft, 3, 2, { kind: 'heartbeatReply', round: 0, needSnapshot: false }, now)
+        return takeReady(raft, true).snapshots
+      }
+      Object.assign(raft.progress.get(rid(2))!, { kind: 'probe', match: 0, next: 3 })
+      t.strictSame(offers(0, true), [2])
+      step(raft, { kind: 'snapshotSent', to: rid(2), ok: true })
+      t.strictSame(offers(500, false), [])
+      const behind = { prevIndex: 7, hintIndex: 4, hintTerm: 1, needSnapshot: false }
+      receive(raft, 2, 2, { kind: 'appendReply', rejected: true, ...behind }, 500)
+      t.strictSame(offers(1000, false), [])
+      t.strictSame(offers(1500, false), [2])
+      t.end()
+    },
+  )
   t.test('a lost state is asked for, and applies nothing until then', t => {
     const raft = make({ terms: [1, 1], term: 1, commit: 2, stateLost: true })
     t.strictSame(committedEntries(raft, 1e6), [])

@@ -507,4 +507,11 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'a late welcome from before an upgrade made a member look old, so the new level was never used',
   },
+  {
+    seed: 54001,
+    profile: 'faultless',
+    draw: 14,
+    found:
+      'a follower whose snapshot was already behind the purged log waited ten election timeouts for the next one',
+  },
 ]
