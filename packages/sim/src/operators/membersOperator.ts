@@ -109,9 +109,12 @@ export class MembersOperator {
       ?.membership.removed
     for (const { node, peerUrls } of removed ?? []) world.addresses.move(peerUrls[0]!, stationOf(node))
     for (const { node, urls } of observer.members.latest.members) {
+      const moves = world.addresses.at(urls[0]!) !== stationOf(node)
       world.addresses.move(urls[0]!, stationOf(node))
       const member = nodes.find(({ id }) => id === node)
       if (member === undefined || member.wiped) continue
+      // A process cannot change its address. It is restarted with the new one, and tells that to members that missed the change.
+      if (moves && member.status === 'up') member.crash(false)
       // Whether it was turned away or nobody came to start it: its addition may have been decided only now.
       member.revive()
       member.start()

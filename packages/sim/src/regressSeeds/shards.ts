@@ -514,4 +514,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     found:
       'a follower whose snapshot was already behind the purged log waited ten election timeouts for the next one',
   },
+  {
+    seed: 55000,
+    profile: 'fewReplicas',
+    draw: 14,
+    found: 'the simulated operator moved a running member to a new address without restarting it',
+  },
 ]
