@@ -22,14 +22,17 @@ export class Copies {
   readonly #holders = new Map<NodeId, Holder>()
   /** These still count: the others could not know that what they had been promised is gone. */
   readonly #wiped: Copy[] = []
+  readonly #dismissed = new Set<NodeId>()
 
   look(state: NodeState): void {
+    if (this.#dismissed.has(state.options.self)) return
     const copies = copiesOf(state)
     if (copies !== null) this.#change(state.options.self, { name: state.options.name, copies })
   }
 
   /** A removed member has stopped. If it is started again, it is of no use to anybody. */
   dismissed(member: NodeId): void {
+    this.#dismissed.add(member)
     const holder = this.#holders.get(member)
     if (holder !== undefined) this.#change(member, { name: holder.name, copies: [] })
   }
