@@ -30,6 +30,7 @@ import { driveBalance } from './shards/balancing.js'
 import { driveShardOperations } from './shards/shardOperations.js'
 import { mayLead } from './state/checking.js'
 import { hasNoDuties } from './state/idle.js'
+import { isFarBehind, tendLag } from './state/lag.js'
 import { leaderNode, leads, metaOf } from './state/membership.js'
 import { hurryDuties, type Group, type NodeState, type Turn } from './state/state.js'
 import { keepLogBudget } from './store/logBudget.js'
@@ -76,6 +77,7 @@ export function doDuties(turn: Turn): void {
     retryWaiting(turn, group)
     driveOrphans(turn, group)
     driveInstall(turn, group)
+    tendLag(turn, group)
     noticeUnfilled(turn, group)
     if (share.has(group)) driveMembership(turn, group)
     losePatienceWithOracle(turn, group)
@@ -161,16 +163,20 @@ export function nextShare<Item>(duties: Pick<Duties, 'share'>, all: readonly Ite
 
 /**
  * A replica that does not apply must not lead: its group could write nothing, and nobody would publish its long
- * commands. Nor may one go on that keeps clients waiting for its check. The leader of an only shard follows the meta
+ * commands. Nor may one go on that keeps clients waiting for its check or its log. The leader of an only shard follows the meta
  * group's, so these two are given away together; so they are while the only shard waits for a snapshot. Of several shards
  * each goes alone: whoever got the others might have a reason to give them back.
  */
-function isFitToLead({ state, now }: Turn, group: Group): boolean {
+function isFitToLead(turn: Turn, group: Group): boolean {
+  const { state, now } = turn
   if (group.revisions !== null && isCutOffFromOracle(state)) return false
   if (now - (group.applying.lacksRightSince ?? now) > state.options.electionTimeoutMs) return false
   const isOnly = state.shards.shards.length === 1
-  const isFit = ({ quarantined, raft, checking }: Group): boolean =>
-    quarantined === null && !(isOnly && raft?.lost === true) && mayLead(checking, state.options, now)
+  const isFit = (each: Group): boolean =>
+    each.quarantined === null &&
+    !(isOnly && each.raft?.lost === true) &&
+    !isFarBehind(turn, each) &&
+    mayLead(each.checking, state.options, now)
   return isOnly ? [...state.groups.values()].every(isFit) : isFit(group)
 }
 

@@ -1,9 +1,11 @@
 import { META_GROUP, type GroupStatus, type NodeStatus, type Revision } from '@kvorum/model'
-import { placedShard, toldVersion } from '@kvorum/placement'
+import { toldVersion } from '@kvorum/placement'
+import type { Raft } from '@kvorum/raft'
 import { highestLevelOf } from './members/levels.js'
 import { isUnchecked } from './state/checking.js'
 import { headerTerm, toldOfOnlyShard } from './state/headers.js'
-import { isLearnerMember, leaderNode, leads, metaLeader, metaOf } from './state/membership.js'
+import { isLagging } from './state/lag.js'
+import { isArriving, isLearnerMember, leaderNode, leads, metaLeader, metaOf } from './state/membership.js'
 import type { Group, NodeState } from './state/state.js'
 import { diskRoomLeft } from './store/diskRoom.js'
 import { isUnfilled } from './store/repairs.js'
@@ -111,6 +113,12 @@ function operationCounters({ operations, hub, groups }: NodeState): Record<strin
 /** How far applying may lag behind before a node says that it is not ready (as etcd's limit for requests). */
 const APPLY_LAG_MAX = 5_000
 
+/** Others answer for a lagging replica. If a move has brought it here, that is no different from before the move. */
+function isBehind(group: Group, { commit }: Raft): boolean {
+  if (isLagging(group)) return group.lag?.isArriving === false
+  return commit - group.machine.applied > APPLY_LAG_MAX
+}
+
 function problemsOf(state: NodeState): string[] {
   const problems: string[] = []
   if (!state.admission.admitted) problems.push('not yet accepted by a majority of the other members')
@@ -126,8 +134,7 @@ function problemsOf(state: NodeState): string[] {
     else if (raft.leader === 0) problems.push(`group ${id} has no leader`)
     else if (machine.installing) problems.push(`group ${id} is receiving a snapshot`)
     else if (isUnchecked(group)) problems.push(`group ${id} has not passed the data check yet`)
-    else if (raft.commit - machine.applied > APPLY_LAG_MAX)
-      problems.push(`group ${id} is behind in applying its log`)
+    else if (isBehind(group, raft)) problems.push(`group ${id} is behind in applying its log`)
   }
   return problems
 }
@@ -136,12 +143,8 @@ function problemsOf(state: NodeState): string[] {
  * A replica that a move has taken away, or is still filling. No shard counts on it, and its requests go to other members. When a
  * member is drained or lost, all the others may be filling replicas at once, and a load balancer must not skip them all.
  */
-function isInTransit(state: NodeState, { id, raft, replica, machine, isDropped, rangeLost }: Group): boolean {
-  if (isDropped) return true
-  if (!machine.installing || rangeLost || raft?.config.voters.includes(replica) === true) return false
-  const meta = metaOf(state)
-  return meta !== null && placedShard(meta, id)?.settled === false
-}
+const isInTransit = (state: NodeState, group: Group): boolean =>
+  group.isDropped || (group.machine.installing && isArriving(state, group))
 
 /** Where shards are placed, some members only learn from the meta group, and vote in shards. */
 const isPlacing = (meta: Group | undefined): boolean => (meta?.machine.meta?.placement.replicas ?? 0) > 0

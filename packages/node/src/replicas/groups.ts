@@ -55,6 +55,7 @@ export const emptyGroup = (
   checking: createChecking(maintenance),
   installing: null,
   waitingOffer: null,
+  lag: null,
   cleared: null,
   mayHaveRows: false,
   splitUnsynced: false,

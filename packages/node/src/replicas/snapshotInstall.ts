@@ -30,7 +30,8 @@ import { rosterApplied } from '../members/roster.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
 import { forgetState, hasState, keepFoundings, loadGroup } from '../state/groupMachine.js'
-import { leaderNode, metaOf, nodeOfReplica } from '../state/membership.js'
+import { beginLag } from '../state/lag.js'
+import { isArriving, leaderNode, metaOf, nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
 import { clearRows } from '../store/clearRows.js'
@@ -329,6 +330,7 @@ function loadInstalled(turn: Turn, group: Group, installing: Installing, meta: S
 
 function installed(turn: Turn, group: Group, meta: SnapshotMeta): void {
   const { machine } = group
+  if (machine.kind === 'shard') beginLag(turn, group, isArriving(turn.state, group))
   group.installing = null
   group.quarantined = null
   group.awaitsRightHalf = machine.kind === 'shard'

@@ -45,6 +45,7 @@ import { queueResolve } from '../revisions/leaderRevisions.js'
 import { queueForOracle } from '../revisions/oracle.js'
 import { noteDemand } from '../shards/demand.js'
 import { isUnchecked } from '../state/checking.js'
+import { isLagging } from '../state/lag.js'
 import {
   awaitsOracleMode,
   inOracleMode,
@@ -354,6 +355,7 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   } else if (request.kind === 'hashKv') hashForCall(turn, group, call, request.revision)
   else if (isFilling(group) && isAsked(call)) askFilled(turn, group, call)
   else if (isUnchecked(group) && isAsked(call)) awaitCheck(turn, group, call)
+  else if (isLagging(group) && isAsked(call) && wouldWait(group, request)) askFilled(turn, group, call)
   else if (request.kind === 'leaseList') readLocally(turn, group, call)
   else if (request.kind === 'read' && request.at !== undefined) readAt(turn, group, call, request.at.index)
   else if (isSerializable(request) && takesOracleRevisions(group)) queueRead(turn, group, call)
@@ -417,6 +419,13 @@ function awaitCheck(turn: Turn, group: Group, call: Call): void {
  * the data check: its snapshot may be waiting for a split that this node has to ask for.
  */
 const isFilling = ({ id, machine }: Group): boolean => id !== META_GROUP && machine.installing
+
+/** Whether it is a read that needs entries which this replica may not have applied yet. */
+function wouldWait(group: Group, request: ClientRequest): boolean {
+  if (request.kind !== 'read') return false
+  if (request.at !== undefined) return request.at.index > group.machine.applied
+  return !request.serializable || takesOracleRevisions(group)
+}
 
 /** This replica can neither answer the call nor say who leads. A hash is always of the asked node's own rows. */
 function looksForLeader({ state }: Turn, group: Group, call: Call): boolean {

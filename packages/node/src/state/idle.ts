@@ -25,6 +25,7 @@ function isShardIdle({ machine, revisions }: Group): boolean {
 export function hasNoDuties(group: Group): boolean {
   const { raft, machine, stamping, checking } = group
   if (!isIdle(group) || raft!.lost || group.opening !== null || group.installing !== null) return false
+  if (group.lag !== null) return false
   if (group.quarantined !== null || !checking.trusted || group.own.compact?.done === false) return false
   if (stamping.resolves.size > 0 || stamping.writes.size > 0) return false
   return machine.revisions.transactions.records.length === 0

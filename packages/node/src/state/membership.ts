@@ -1,5 +1,5 @@
 import { FIRST_LEVEL, META_GROUP, type Level, type Member, type NodeId, type ReplicaId } from '@kvorum/model'
-import { membersIn, wasAbsorbed, type MetaState } from '@kvorum/placement'
+import { membersIn, placedShard, wasAbsorbed, type MetaState } from '@kvorum/placement'
 import type { Group, NodeState } from './state.js'
 
 /** On which node a replica of this group lives; null when the configuration does not name it and nobody spoke for it. */
@@ -33,6 +33,13 @@ export const metaOf = (state: NodeState): MetaState | null =>
 export function isAbsorbed(state: NodeState, id: Group['id']): boolean {
   const meta = metaOf(state)
   return meta !== null && wasAbsorbed(meta, id)
+}
+
+/** Whether a move is bringing the replica to this node, and it does not vote yet. */
+export function isArriving(state: NodeState, { id, raft, replica, rangeLost }: Group): boolean {
+  if (rangeLost || raft?.config.voters.includes(replica) === true) return false
+  const meta = metaOf(state)
+  return meta !== null && placedShard(meta, id)?.settled === false
 }
 
 /** What all members know, as far as this node has applied it: it may be used. */

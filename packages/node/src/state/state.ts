@@ -67,6 +67,7 @@ import type { Slowness } from '../upkeep/slowness.js'
 import type { StoreReads } from '../reads/storeReads.js'
 import type { Hub } from '../watch/hub.js'
 import type { Applying } from './applying.js'
+import type { Lag } from './lag.js'
 import type { Checking } from './checking.js'
 import type { GroupMachine } from './groupMachine.js'
 import type { Seen } from './headers.js'
@@ -310,6 +311,8 @@ export interface Group {
   // replicas
   installing: Installing | null
   waitingOffer: WaitingOffer | null
+  /** Null: it has kept up since its last snapshot. */
+  lag: Lag | null
   /** The `range` that an install has cleared, while no row has been written since: the next attempt need not clear it again. */
   cleared: KeyRange | null
   /** Also without a state: since this node started, a snapshot was begun or a split has written some. */

@@ -7,6 +7,7 @@ import {
   type WatchCreate,
 } from '@kvorum/model'
 import { isElsewhere } from '../calls/remotes.js'
+import { isLagging } from '../state/lag.js'
 import type { Turn } from '../state/state.js'
 import { createShardHub, isUnused, type ShardHub } from './hub.js'
 import { servedMachine } from './hubState.js'
@@ -40,13 +41,14 @@ export interface RemoteReading {
   again: Millis
 }
 
-/** Whether a watch of these shards has to be read from other nodes. */
+/** Whether a watch of these shards is read from other nodes. A lagging replica counts as missing. */
 export function isRemote(turn: Turn, groups: readonly GroupId[]): boolean {
   let isAnyMissing = false
   for (const id of groups) {
-    if (servedMachine(turn.state, id) !== null) continue
-    if (!mayAskFor(turn, id)) return false
-    isAnyMissing = true
+    if (servedMachine(turn.state, id) === null) {
+      if (!mayAskFor(turn, id)) return false
+      isAnyMissing = true
+    } else if (isLagging(turn.state.groups.get(id)!) && mayAskFor(turn, id)) isAnyMissing = true
   }
   return isAnyMissing
 }

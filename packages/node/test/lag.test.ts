@@ -1,0 +1,116 @@
+import t from 'tap'
+import { groupId, META_GROUP, pointRange, utf8, type KeyRange } from '@kvorum/model'
+import { encodeMetaCommand, placedShard } from '@kvorum/placement'
+import { statusOf } from '#src/status.js'
+import { entriesTo, holdBack } from './heldBack.js'
+import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { get, leader, pairs, put, reply } from './requests.js'
+import { write } from './threeShards.js'
+import { isCreated, seen, watch } from './watching.js'
+
+/** A replica that has installed a snapshot, and is slow to apply what was written meanwhile. */
+
+const FIRST = groupId(1)
+const KEY = pointRange(utf8('a'))
+const HALVES: KeyRange[] = [
+  { start: new Uint8Array(0), end: utf8('m') },
+  { start: utf8('m'), end: null },
+]
+const LAYOUTS = { 'one shard': {}, 'two shards': { ranges: HALVES, oracle: true } }
+
+const replicaOf = ({ state }: MiniNode) => state.groups.get(FIRST)!
+const problemsOf = ({ state }: MiniNode) => statusOf(state, () => 0).problems
+const hasInstalled = ({ state }: MiniNode): boolean => state.counters.snapshotsInstalled > 0
+
+interface Moving {
+  readonly cluster: MiniCluster
+  readonly writer: MiniNode
+  readonly target: MiniNode
+}
+
+/** The first shard moves to the member that has no replica of it. That member has a watcher, and is about to get the snapshot. */
+function moving(layout: keyof typeof LAYOUTS): Moving {
+  const cluster = new MiniCluster({ nodes: 4, replicas: 3, ...LAYOUTS[layout] })
+  cluster.until(() => [0, 1].every(group => cluster.leaderOf(group) !== undefined))
+  const writer = cluster.leaderOf(1)!
+  const target = cluster.nodes.find(({ state }) => !state.groups.has(FIRST))!
+  watch(target, 1, { range: KEY })
+  cluster.until(() => isCreated(target, 1))
+  reply(cluster.ask(writer, put('a', 'before')))
+  const before = placedShard(writer.state.groups.get(META_GROUP)!.machine.meta!, FIRST)!.nodes
+  const leaving = before.find(node => node !== writer.id)
+  const nodes = [...before.filter(node => node !== leaving), target.id]
+  const command = encodeMetaCommand({ kind: 'placeShard', group: FIRST, before, nodes, override: false })
+  reply(cluster.ask(writer, { kind: 'meta', command }))
+  return { cluster, writer, target }
+}
+
+/** Writes a key while the member's snapshot is on its way, and has that entry held back. */
+function writeDuringSnapshot(cluster: MiniCluster, writer: MiniNode, member: MiniNode): () => void {
+  const chunks = holdBack(cluster, ({ kind }, to) => kind === 'snapshotChunk' && to === member.id)
+  const entries = holdBack(cluster, entriesTo(member.id, FIRST))
+  chunks.untilCaught()
+  reply(cluster.ask(writer, put('a', 'during')))
+  chunks.release()
+  cluster.until(() => hasInstalled(member))
+  return entries.release
+}
+
+for (const layout of ['one shard', 'two shards'] as const) {
+  t.test(`${layout}: a member keeps serving while the replica that it was given is behind`, async t => {
+    const { cluster, writer, target } = moving(layout)
+    cluster.until(() => target.state.groups.get(FIRST)?.installing != null)
+    const release = writeDuringSnapshot(cluster, writer, target)
+    cluster.run(2_000)
+    reply(cluster.ask(writer, put('a', 'after')))
+    t.match(pairs(cluster.ask(target, get(KEY), 100)), [/^a=after@/])
+    cluster.until(() => seen(target, 1).length === 3, 200)
+    t.same(problemsOf(target), [], 'a load balancer need not skip it')
+
+    release()
+    cluster.until(() => replicaOf(target).lag === null && target.state.hub.remote.hubs.size === 0)
+    reply(cluster.ask(writer, put('a', 'last')))
+    cluster.isLost = ({ kind }, _, from) => kind === 'request' && from === target.id
+    cluster.until(() => seen(target, 1).length === 4)
+    t.match(seen(target, 1).join(), /^\d+ a=before,\d+ a=during,\d+ a=after,\d+ a=last$/)
+  })
+}
+
+t.test('a replica that is far behind passes on a leadership that it is given', async t => {
+  const { cluster, writer, target } = moving('two shards')
+  cluster.until(() => target.state.groups.get(FIRST)?.installing != null)
+  const release = writeDuringSnapshot(cluster, writer, target)
+  reply(cluster.ask(writer, write({ kind: 'delete', range: HALVES[0]!, prevKv: false })))
+  // Its log catches up, but the delete has to scan its store.
+  target.storeDelay = 20_000
+  release()
+  const votes = (): boolean => replicaOf(target).raft!.config.voters.includes(replicaOf(target).replica)
+  cluster.until(votes)
+  cluster.run(1_000)
+  t.ok(replicaOf(target).machine.applied < replicaOf(target).raft!.commit, 'it votes, but is behind')
+  writer.request({ kind: 'moveLeader', group: FIRST, to: target.id })
+  cluster.until(() => cluster.leaderOf(1) === target)
+  cluster.until(() => ![undefined, target].includes(cluster.leaderOf(1)), 500)
+  t.ok(cluster.ask(writer, put('a', 'after'), 500).ok)
+})
+
+t.test('a member that was away serves reads, and is ready only when it has caught up', async t => {
+  const cluster = new MiniCluster({ limits: { snapshotEntries: 10, catchUpEntries: 5, flushAfterMs: 5 } })
+  const writer = leader(cluster)
+  const member = cluster.nodes.find(node => node !== writer)!
+  member.kill()
+  cluster.run(1_000)
+  for (let i = 0; i < 40; i++) reply(cluster.ask(writer, put('a', 'before')))
+  cluster.run(100)
+  member.restart()
+  cluster.until(() => replicaOf(member).installing !== null)
+  const release = writeDuringSnapshot(cluster, writer, member)
+  cluster.run(2_000)
+  t.match(pairs(cluster.ask(member, get(KEY), 100)), [/^a=during@/])
+  t.same(problemsOf(member), ['group 1 is behind in applying its log'])
+
+  release()
+  cluster.until(() => problemsOf(member).length === 0)
+  cluster.isLost = ({ kind }) => kind === 'request'
+  t.match(pairs(cluster.ask(member, get(KEY), 100)), [/^a=during@/], 'from its own replica')
+})
