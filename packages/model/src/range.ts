@@ -58,6 +58,12 @@ export function intersectRanges(a: KeyRange, b: KeyRange): KeyRange {
   }
 }
 
+/** The smallest range that covers both. */
+export const rangeAround = (a: KeyRange, b: KeyRange): KeyRange => ({
+  start: compareBytes(a.start, b.start) <= 0 ? a.start : b.start,
+  end: compareEnds(a.end, b.end) >= 0 ? a.end : b.end,
+})
+
 /** Order of range ends, where null (the end of the keyspace) is the greatest. */
 export function compareEnds(a: Uint8Array | null, b: Uint8Array | null): -1 | 0 | 1 {
   if (a === null) return b === null ? 0 : 1

@@ -1,16 +1,10 @@
-import {
-  ALL_KEYS,
-  passesFence,
-  type GroupId,
-  type Millis,
-  type Revision,
-  type WatchCreate,
-} from '@kvorum/model'
+import { passesFence, type GroupId, type Millis, type Revision, type WatchCreate } from '@kvorum/model'
 import { isElsewhere } from '../calls/remotes.js'
 import { isLagging } from '../state/lag.js'
 import type { Turn } from '../state/state.js'
 import { createShardHub, isUnused, type ShardHub } from './hub.js'
 import { servedMachine } from './hubState.js'
+import { leaveOut, type Interest } from './interest.js'
 import { nameOf } from './leaveDense.js'
 import { advanceMerging, createMerging, mergingWants, takeMerged, type Merging } from './merging.js'
 import { publishLost, publishTo } from './publish.js'
@@ -25,7 +19,7 @@ import { fallsAsleep, isAsleep } from './resting.js'
  *
  *     follow  ---> the shard's leader: how far it is, as soon as something has happened  --\
  *     resolve ---> what one shard has shown, the others promise                          ---> merging: told up to R
- *     history ---> everything up to R, page by page, in one order --> recent events, watchers that are up to date
+ *     history ---> what is watched, up to R, page by page, in one order --> recent events, watchers that are up to date
  *             \--> the same for a watcher that is behind, of its own range
  *
  * Nothing is kept here but the page that is under way: what was promised is read again from whoever leads by then, at
@@ -37,6 +31,8 @@ export interface RemoteReading {
   readonly shards: readonly RemoteShard[]
   /** Everything at or below this was told to watchers; null: the shards have not all said how far they are. */
   told: Revision | null
+  /** Null: it has had no watcher yet. */
+  interest: Interest | null
   reading: boolean
   again: Millis
 }
@@ -72,7 +68,13 @@ export function remoteHub(turn: Turn, groups: readonly GroupId[]): ShardHub | nu
     groups.map(group => ({ group, epoch: 1 })),
     0,
   )
-  const hub = createShardHub(groups, 0, merging, { shards, told: null, reading: false, again: 0 })
+  const hub = createShardHub(groups, 0, merging, {
+    shards,
+    told: null,
+    interest: null,
+    reading: false,
+    again: 0,
+  })
   // The watchers of the one that is outdated have not been placed anew yet.
   if (known !== undefined) hubs.set(`${name} until ${turn.state.shards.version}`, known)
   hubs.set(name, hub)
@@ -186,15 +188,19 @@ function readNext(turn: Turn, hub: ShardHub, { watch }: Merging): void {
   const { remote } = hub
   if (remote === null || remote.told === null || remote.reading || turn.now < remote.again) return
   const to = watch.emitted
-  if (remote.told >= to) return
+  const { interest } = remote
+  if (remote.told >= to || interest === null) return
   const from = remote.told + 1
   remote.reading = true
-  readRemote(turn, remote.shards, { range: ALL_KEYS, from, to, prev: true }, (later, page) => {
+  readRemote(turn, remote.shards, { from, to, ...interest }, (later, page) => {
     remote.reading = false
     later.state.hub.remote.hasNews = true
     if (page.ok) {
       remote.told = page.value.next - 1
+      const hasGrown = remote.interest !== interest
+      if (hasGrown) leaveOut(hub, interest, from)
       for (const events of page.value.events) publishTo(later, hub, events)
+      if (hasGrown) hub.recent = createRecent(remote.told)
     } else if (page.error.code === 'compacted' || page.error.code === 'responseTooLarge') {
       // Whoever wants it is told so, or finds less that is too much, when it reads for itself.
       remote.told = to

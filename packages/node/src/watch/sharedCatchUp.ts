@@ -1,4 +1,4 @@
-import { compareBytes, compareEnds, LIMITS, type KeyRange, type KvError, type Revision } from '@kvorum/model'
+import { LIMITS, rangeAround, type KvError, type Revision } from '@kvorum/model'
 import type { MergedHistory } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
 import { catchUp, feed, canBeFed } from './catchUp.js'
@@ -68,7 +68,7 @@ function startSweeps(turn: Turn, hub: ShardHub, shards: HubShards, watchers: rea
     hub.sweeps.set(sweep, from)
     readPage(turn, hub, shards, {
       from,
-      range: spanOf(sharing),
+      range: sharing.map(({ range }) => range).reduce(rangeAround),
       prev: sharing.some(({ prevKv }) => prevKv),
       revisionBytesMax: turn.state.options.limits.watchQueueBytesMax,
       isOver: () => !sharing.some(watcher => hub.behind.has(watcher)),
@@ -80,16 +80,6 @@ function startSweeps(turn: Turn, hub: ShardHub, shards: HubShards, watchers: rea
       },
     })
   }
-}
-
-/** The smallest range that covers them all. */
-function spanOf(watchers: readonly Watcher[]): KeyRange {
-  let { start, end } = watchers[0]!.range
-  for (const { range } of watchers) {
-    if (compareBytes(range.start, start) < 0) start = range.start
-    if (compareEnds(range.end, end) > 0) end = range.end
-  }
-  return { start, end }
 }
 
 /** The page must begin no later than any of the watchers. */

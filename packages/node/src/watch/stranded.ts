@@ -8,6 +8,7 @@ import {
   type ShardHub,
   type Watcher,
 } from './hub.js'
+import { noteInterest } from './interest.js'
 import { headerAt, respond } from './publish.js'
 import { groupsFor, hasNoState, hubFor } from './scope.js'
 
@@ -40,6 +41,7 @@ function place(turn: Turn, watcher: Watcher): void {
   if (found !== null) {
     removeBehind(watcher)
     watcher.shard = found
+    noteInterest(watcher)
     addBehind(watcher)
   } else {
     removeWatcher(turn, watcher)

@@ -27,6 +27,7 @@ import {
   type Watcher,
 } from './hub.js'
 import { shardsOf, type HubShards } from './hubState.js'
+import { noteInterest } from './interest.js'
 import { driveMerged, restartMerged } from './merged.js'
 import { answerProgress, askProgress, setAsideIfOverdue } from './progressRequests.js'
 import { headerAt, respond } from './publish.js'
@@ -164,6 +165,7 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
     lastSentAt: turn.now,
   }
   stream.watchers.set(watcher.id, watcher)
+  noteInterest(watcher)
   if (watcher.progressNotify) turn.state.hub.notified.add(watcher)
   respond(turn, stream, { kind: 'created', header, watchId: watcher.id })
   // How far a merged hub is says nothing about what is compacted: it may have begun just now.
