@@ -273,6 +273,8 @@ export const LIMITS = {
   catchUpEntries: 5_000,
   /** And no more bytes of them than this, however large the entries are. */
   catchUpBytes: 64 * MiB,
+  /** A follower with more entries to apply, about a second's work, leaves reads to the leader. Otherwise they could time out. */
+  lagEntriesMax: 20_000,
   /** So many times as much is kept for a follower that is receiving a snapshot: without the entries since, it would need the next one. */
   heldLogFactor: 16,
   /** Entries of elections that stay at the end of a shard's log. Without a limit, the log of an idle shard would grow with each. */

@@ -115,7 +115,7 @@ const APPLY_LAG_MAX = 5_000
 
 /** Others answer for a lagging replica. If a move has brought it here, that is no different from before the move. */
 function isBehind(group: Group, { commit }: Raft): boolean {
-  if (isLagging(group)) return group.lag?.isArriving === false
+  if (isLagging(group)) return group.lag?.cause !== 'move'
   return commit - group.machine.applied > APPLY_LAG_MAX
 }
 

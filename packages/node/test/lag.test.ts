@@ -1,5 +1,13 @@
 import t from 'tap'
-import { groupId, META_GROUP, pointRange, utf8, type KeyRange } from '@kvorum/model'
+import {
+  groupId,
+  META_GROUP,
+  pointRange,
+  rangeOp,
+  utf8,
+  type ClientRequest,
+  type KeyRange,
+} from '@kvorum/model'
 import { encodeMetaCommand, placedShard } from '@kvorum/placement'
 import { statusOf } from '#src/status.js'
 import { entriesTo, holdBack } from './heldBack.js'
@@ -8,10 +16,11 @@ import { get, leader, pairs, put, reply } from './requests.js'
 import { write } from './threeShards.js'
 import { isCreated, seen, watch } from './watching.js'
 
-/** A replica that has installed a snapshot, and is slow to apply what was written meanwhile. */
+/** A replica that has much to apply, such as all that was written while it received a snapshot. */
 
 const FIRST = groupId(1)
 const KEY = pointRange(utf8('a'))
+const RECENT: ClientRequest = { kind: 'read', op: rangeOp(KEY), serializable: false, maxAgeMs: 50 }
 const HALVES: KeyRange[] = [
   { start: new Uint8Array(0), end: utf8('m') },
   { start: utf8('m'), end: null },
@@ -64,6 +73,7 @@ for (const layout of ['one shard', 'two shards'] as const) {
     cluster.run(2_000)
     reply(cluster.ask(writer, put('a', 'after')))
     t.match(pairs(cluster.ask(target, get(KEY), 100)), [/^a=after@/])
+    t.match(pairs(cluster.ask(target, RECENT, 100)), [/^a=after@/])
     cluster.until(() => seen(target, 1).length === 3, 200)
     t.same(problemsOf(target), [], 'a load balancer need not skip it')
 
@@ -114,3 +124,22 @@ t.test('a member that was away serves reads, and is ready only when it has caugh
   cluster.isLost = ({ kind }) => kind === 'request'
   t.match(pairs(cluster.ask(member, get(KEY), 100)), [/^a=during@/], 'from its own replica')
 })
+
+for (const [entries, outcome] of [
+  [5, 'waits for it'],
+  [20, 'goes to the leader'],
+] as const)
+  t.test(`a read at a follower that is ${entries} entries behind ${outcome}`, async t => {
+    const cluster = new MiniCluster({ limits: { lagEntriesMax: 10 } })
+    const writer = leader(cluster)
+    const member = cluster.nodes.find(node => node !== writer)!
+    cluster.run(500)
+    const held = holdBack(cluster, entriesTo(member.id, FIRST))
+    for (let i = 1; i <= entries; i++) reply(cluster.ask(writer, put('a', i === entries ? 'last' : '')))
+    const read = member.request(get(KEY))
+    cluster.run(300)
+    t.equal(member.results.has(read), outcome === 'goes to the leader')
+    held.release()
+    cluster.until(() => member.results.has(read) && replicaOf(member).lag === null)
+    t.match(pairs(member.resultOf(read)), [/^a=last@/])
+  })

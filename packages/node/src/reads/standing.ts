@@ -13,6 +13,7 @@ import { openCall } from '../calls/calls.js'
 import { isReadElsewhere } from '../calls/remotes.js'
 import { exactly, learnRoute } from '../calls/routing.js'
 import { noteOracleTerm } from '../state/headers.js'
+import { isLagging } from '../state/lag.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { isAbsorbed } from '../state/membership.js'
 
@@ -146,11 +147,13 @@ const wasMerged = (state: NodeState, { shards }: Standing): boolean =>
 const wasSplit = (state: NodeState, { shards, among }: Standing): boolean =>
   among === null && shards.length !== state.shards.shards.length
 
-function isThere(state: NodeState, { shards }: Standing): boolean {
+/** Reads of some shards do not wait for a lagging replica: they go to its leader. */
+function isThere(state: NodeState, { shards, among }: Standing): boolean {
   return shards.every(({ group, index }) => {
     if (isReadElsewhere(state, group)) return true
-    const machine = state.groups.get(group)?.machine
-    return machine !== undefined && !machine.installing && machine.applied >= index
+    const replica = state.groups.get(group)
+    if (replica === undefined || replica.machine.installing) return false
+    return replica.machine.applied >= index || (among !== null && isLagging(replica))
   })
 }
 

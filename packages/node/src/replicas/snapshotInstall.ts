@@ -30,7 +30,6 @@ import { rosterApplied } from '../members/roster.js'
 import { takeReads } from '../reads/reads.js'
 import { resetApplying } from '../state/applying.js'
 import { forgetState, hasState, keepFoundings, loadGroup } from '../state/groupMachine.js'
-import { beginLag } from '../state/lag.js'
 import { isArriving, leaderNode, metaOf, nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
@@ -39,6 +38,7 @@ import { afterNextSync, isWhole } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
 import { restartWatchers, suspendWatchers } from '../watch/watchers.js'
 import { isTaken, keysToClear, mayClaimMore, reclaimRange } from './claims.js'
+import { beginLag } from './lagging.js'
 import { installs } from './replicaRecords.js'
 
 /**
@@ -330,7 +330,7 @@ function loadInstalled(turn: Turn, group: Group, installing: Installing, meta: S
 
 function installed(turn: Turn, group: Group, meta: SnapshotMeta): void {
   const { machine } = group
-  if (machine.kind === 'shard') beginLag(turn, group, isArriving(turn.state, group))
+  if (machine.kind === 'shard') beginLag(turn, group, isArriving(turn.state, group) ? 'move' : 'snapshot')
   group.installing = null
   group.quarantined = null
   group.awaitsRightHalf = machine.kind === 'shard'

@@ -311,7 +311,7 @@ export interface Group {
   // replicas
   installing: Installing | null
   waitingOffer: WaitingOffer | null
-  /** Null: it has kept up since its last snapshot. */
+  /** Null: it keeps up with its leader. */
   lag: Lag | null
   /** The `range` that an install has cleared, while no row has been written since: the next attempt need not clear it again. */
   cleared: KeyRange | null

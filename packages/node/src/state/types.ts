@@ -208,6 +208,7 @@ export interface NodeLimits {
   readonly shardCachesBytesMax: number
   readonly catchUpEntries: number
   readonly catchUpBytes: number
+  readonly lagEntriesMax: number
   /** Applied entries after which the log's start is purged (etcd: --snapshot-count). */
   readonly snapshotEntries: number
   /** The same in bytes of the log, whichever comes first. */

@@ -1,6 +1,7 @@
 import { withFewReplicas } from './fewReplicas.js'
 import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
+import { withLaggingReplicas } from './laggingReplicas.js'
 import { withLastingLoss } from './lastingLoss.js'
 import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
@@ -126,6 +127,19 @@ export const LAYERED_PROFILES = {
       'leasedWrites',
       'sharedStreams',
       'tightMemory',
+    ],
+  },
+  laggingReplicas: {
+    add: withLaggingReplicas,
+    bases: [
+      'members',
+      'shards',
+      'moves',
+      'merges',
+      'sharedStreams',
+      'shardUsers',
+      'shardUpgrades',
+      'faultless',
     ],
   },
   filling: {

@@ -120,6 +120,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       lineKeysMin: tuning.lineKeysMin ?? LIMITS.lineKeysMin,
       scanningReadsMax: tuning.scanningReadsMax ?? LIMITS.scanningReadsMax,
       largeReadsMax: tuning.largeReadsMax ?? LIMITS.largeReadsMax,
+      lagEntriesMax: tuning.lagEntriesMax ?? LIMITS.lagEntriesMax,
       snapshotPageRowsMax: tuning.pageRowsMax,
       pageBytesMax: tuning.pageBytesMax,
     },

@@ -116,6 +116,7 @@ export interface TuningOptions {
   readonly lineKeysMin?: number
   readonly scanningReadsMax?: number
   readonly largeReadsMax?: number
+  readonly lagEntriesMax?: number
   readonly shardCachesBytesMax?: number
   readonly segmentBytes: number
   readonly appendBytesMax: number
