@@ -24,6 +24,7 @@ export {
   type OverlaySnapshot,
 } from './rows/overlay.js'
 export { GROUP_ROW_KINDS, leaseKey, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
+export { nextSlice } from './rows/slices.js'
 export { sortInSteps } from './rows/sortInSteps.js'
 export { stopRows } from './rows/stopRows.js'
 export { runStep, type Step } from './rows/step.js'

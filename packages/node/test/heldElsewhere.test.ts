@@ -1,5 +1,14 @@
 import { crc32 } from 'node:zlib'
-import { groupId, HeldStateLost, utf8, type HeldShard } from '@kvorum/model'
+import {
+  ALL_KEYS,
+  encodeReply,
+  groupId,
+  HeldStateLost,
+  ok,
+  utf8,
+  type ClientRequest,
+  type HeldShard,
+} from '@kvorum/model'
 import { createOverlay, createReader, hashKv, loadMachine, overlaySnapshot, type Step } from '@kvorum/machine'
 import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
 import t from 'tap'
@@ -140,3 +149,31 @@ t.test('what is compacted while it is read elsewhere is lost, and so is a shard 
   )
   await t.rejects(cut.fetch({ gets: [utf8('x')], scans: [] }), HeldStateLost)
 })
+
+for (const [valueBytes, expected] of [
+  [100, [16, 112, 128]],
+  [500_000, [16, ...Array<number>(120).fill(2)]],
+] as const)
+  t.test(`rows of ${valueBytes} bytes are looked up in requests that suit their size`, async t => {
+    const sizes: number[] = []
+    const value = new Uint8Array(valueBytes)
+    const part = { group: groupId(1), range: ALL_KEYS, index: 0, here: false }
+    const shard = heldShard(
+      part,
+      () => t.fail('not asked') as never,
+      request => {
+        const { gets } = (request as Extract<ClientRequest, { kind: 'rows' }>).need
+        sizes.push(gets.length)
+        const body = encodeReply({
+          kind: 'rows',
+          compactRevision: 0,
+          values: gets.map(() => value),
+          pages: [],
+        })
+        return Promise.resolve(ok({ header: { revision: 1, term: 1 }, body }))
+      },
+    )
+    const gets = Array.from({ length: 128 }, (_, at) => utf8(`${at}`))
+    for (let page = 0; page < 2; page++) t.equal((await shard.fetch({ gets, scans: [] })).values.length, 128)
+    t.same(sizes, expected)
+  })

@@ -11,6 +11,7 @@ import {
   type StorePage,
   type StoreScan,
 } from '@kvorum/model'
+import { nextSlice } from '@kvorum/machine'
 import type { PlacedPart } from '../state/types.js'
 
 /**
@@ -34,19 +35,30 @@ export function heldShard(
     if (reply.compactRevision !== compacted) throw new HeldStateLost(`shard ${group} was compacted`)
     return reply
   }
-  return { group, range, here, fetch: need => fetchElsewhere(ask, need) }
+  const pace: Pace = { gets: FIRST_GETS }
+  return { group, range, here, fetch: need => fetchElsewhere(ask, need, pace) }
 }
 
 type Ask = (need: StoreNeed) => Promise<ShardRowsRead | 'tooLarge'>
 
-/** Rows that are looked up travel together up to here: each may hold a large value. */
-const GETS_MAX = 16
+/** How many rows are looked up in one request. It follows their size, since each may hold a large value. */
+interface Pace {
+  gets: number
+}
 
-async function fetchElsewhere(ask: Ask, { gets, scans }: StoreNeed): Promise<StoreAnswer> {
+const FIRST_GETS = 16
+/** As many as a page of changes needs. Large values that follow small ones are all in the leader's memory at once. */
+const GETS_MAX = 128
+
+async function fetchElsewhere(ask: Ask, { gets, scans }: StoreNeed, pace: Pace): Promise<StoreAnswer> {
   const values: (Uint8Array | null)[] = []
   // One after the other, and in order: a version moves from the row that is asked for first to the next.
-  for (let at = 0; at < gets.length; at += GETS_MAX)
-    values.push(...(await getElsewhere(ask, gets.slice(at, at + GETS_MAX))))
+  while (values.length < gets.length) {
+    const some = await getElsewhere(ask, gets.slice(values.length, values.length + pace.gets))
+    values.push(...some)
+    const bytes = some.reduce((sum, value) => sum + (value?.length ?? 0), 0)
+    pace.gets = Math.min(GETS_MAX, nextSlice(pace.gets, (bytes * pace.gets) / some.length))
+  }
   return { values, pages: scans.length === 0 ? [] : await scanElsewhere(ask, scans) }
 }
 

@@ -112,10 +112,12 @@ export async function loadEach(
     else others.push(old)
   }
   const loaded = new Map<OldVersion, KeyValue>()
-  for (const [{ reader, run }, own] of byReader) {
-    const versions = await run(loadOldVersions(reader, own))
-    own.forEach((old, at) => loaded.set(old, versions[at]!))
-  }
+  await Promise.all(
+    [...byReader].map(async ([{ reader, run }, own]) => {
+      const versions = await run(loadOldVersions(reader, own))
+      own.forEach((old, at) => loaded.set(old, versions[at]!))
+    }),
+  )
   return named.map(old => loaded.get(old)!)
 }
 
