@@ -4,6 +4,7 @@ import { longHistory } from './big/history.js'
 import { manyKeys } from './big/keys.js'
 import { manyLeases } from './big/leases.js'
 import { longLogs } from './big/logs.js'
+import { busyMove } from './big/move.js'
 import { outage } from './big/outage.js'
 import { quietWatchers } from './big/quietWatchers.js'
 import { stalledWatchers } from './big/stalledWatchers.js'
@@ -15,7 +16,7 @@ import { positive } from './options.js'
 
 /** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers, stalled, prefixes, shards, leases, deletions, history, outage or logs
+  --only NAME        keys, watchers, stalled, prefixes, shards, leases, deletions, history, outage, logs or move
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
@@ -26,7 +27,8 @@ const USAGE = `npm run bench:big -- [options]
   --deletions N      keys that are deleted and compacted, next to a few others (300000)
   --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)
   --outage N         shards that are written while a member is down, compared with a tenth (300)
-  --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)`
+  --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)
+  --move N           keys of a busy shard that moves to a fourth member (600000)`
 
 const { values } = parseArgs({
   options: {
@@ -41,6 +43,7 @@ const { values } = parseArgs({
     history: { type: 'string', default: '500000' },
     outage: { type: 'string', default: '300' },
     logs: { type: 'string', default: '600000' },
+    move: { type: 'string', default: '600000' },
     'distinct-values': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
@@ -55,6 +58,7 @@ const TRIALS = {
   history: longHistory,
   outage,
   logs: longLogs,
+  move: busyMove,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
 }
 
@@ -64,7 +68,7 @@ if (values.help || names.length === 0) {
   process.exitCode = values.help ? 0 : 2
 } else {
   const clusters = new Clusters()
-  console.log(`${machineLine()}. Three members.`)
+  console.log(`${machineLine()}. Three replicas of each shard.`)
   for (const name of names) {
     console.log(`\n${await TRIALS[name](clusters, positive(name, values[name]))}`)
     await clusters.closeAll()
