@@ -15,7 +15,6 @@ import { tendRoster } from './members/roster.js'
 import { tendWays } from './members/ways.js'
 import { sayZone } from './members/zone.js'
 import { beginWaitingInstalls } from './replicas/installQueue.js'
-import { isFarBehind, tendLag } from './replicas/lagging.js'
 import { openMissing } from './replicas/missingReplicas.js'
 import { tendReplicas } from './replicas/replicas.js'
 import { confirmRightHalves } from './replicas/rightHalves.js'
@@ -77,7 +76,6 @@ export function doDuties(turn: Turn): void {
     retryWaiting(turn, group)
     driveOrphans(turn, group)
     driveInstall(turn, group)
-    tendLag(turn, group)
     noticeUnfilled(turn, group)
     if (share.has(group)) driveMembership(turn, group)
     losePatienceWithOracle(turn, group)
@@ -163,20 +161,16 @@ export function nextShare<Item>(duties: Pick<Duties, 'share'>, all: readonly Ite
 
 /**
  * A replica that does not apply must not lead: its group could write nothing, and nobody would publish its long
- * commands. Nor may one go on that keeps clients waiting for its check or its log. The leader of an only shard follows the meta
+ * commands. Nor may one go on that keeps clients waiting for its check. The leader of an only shard follows the meta
  * group's, so these two are given away together; so they are while the only shard waits for a snapshot. Of several shards
  * each goes alone: whoever got the others might have a reason to give them back.
  */
-function isFitToLead(turn: Turn, group: Group): boolean {
-  const { state, now } = turn
+function isFitToLead({ state, now }: Turn, group: Group): boolean {
   if (group.revisions !== null && isCutOffFromOracle(state)) return false
   if (now - (group.applying.lacksRightSince ?? now) > state.options.electionTimeoutMs) return false
   const isOnly = state.shards.shards.length === 1
-  const isFit = (each: Group): boolean =>
-    each.quarantined === null &&
-    !(isOnly && each.raft?.lost === true) &&
-    !isFarBehind(turn, each) &&
-    mayLead(each.checking, state.options, now)
+  const isFit = ({ quarantined, raft, checking }: Group): boolean =>
+    quarantined === null && !(isOnly && raft?.lost === true) && mayLead(checking, state.options, now)
   return isOnly ? [...state.groups.values()].every(isFit) : isFit(group)
 }
 

@@ -131,16 +131,7 @@ export const LAYERED_PROFILES = {
   },
   laggingReplicas: {
     add: withLaggingReplicas,
-    bases: [
-      'members',
-      'shards',
-      'moves',
-      'merges',
-      'sharedStreams',
-      'shardUsers',
-      'shardUpgrades',
-      'faultless',
-    ],
+    bases: ['members', 'shards', 'moves', 'merges', 'sharedStreams', 'shardUsers', 'shardUpgrades'],
   },
   filling: {
     add: withFilling,
