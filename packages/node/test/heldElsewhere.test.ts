@@ -5,6 +5,7 @@ import {
   groupId,
   HeldStateLost,
   ok,
+  refuse,
   utf8,
   type ClientRequest,
   type HeldShard,
@@ -177,3 +178,23 @@ for (const [valueBytes, expected] of [
     for (let page = 0; page < 2; page++) t.equal((await shard.fetch({ gets, scans: [] })).values.length, 128)
     t.same(sizes, expected)
   })
+
+t.test('a large request whose reply is lost is made again in smaller ones', async t => {
+  const part = { group: groupId(1), range: ALL_KEYS, index: 0, here: false }
+  const shard = heldShard(
+    part,
+    () => t.fail('not asked') as never,
+    request => {
+      const { gets } = (request as Extract<ClientRequest, { kind: 'rows' }>).need
+      if (gets.length > 16) return Promise.resolve(refuse('timeoutConnectionLost'))
+      const body = encodeReply({ kind: 'rows', compactRevision: 0, values: gets, pages: [] })
+      return Promise.resolve(ok({ header: { revision: 1, term: 1 }, body }))
+    },
+  )
+  const gets = Array.from({ length: 128 }, (_, at) => Buffer.from(`${at}`))
+  const { values } = await shard.fetch({ gets, scans: [] })
+  t.same(
+    values.map(value => Buffer.from(value!)),
+    gets,
+  )
+})

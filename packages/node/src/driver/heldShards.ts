@@ -4,6 +4,7 @@ import {
   type ClientRequest,
   type ClientResult,
   type HeldShard,
+  type KvError,
   type Revision,
   type ShardRowsRead,
   type StoreAnswer,
@@ -27,7 +28,7 @@ export function heldShard(
   let compacted: Revision | null = null
   const ask = async (need: StoreNeed): Promise<ShardRowsRead | 'tooLarge'> => {
     const result = await request({ kind: 'rows', group, range, index, need })
-    if (!result.ok && result.error.code === 'responseTooLarge') return 'tooLarge'
+    if (!result.ok && mayBeTooLarge(result.error, need)) return 'tooLarge'
     const reply = result.ok ? decodeReply(result.value.body) : null
     if (reply?.kind !== 'rows')
       throw new HeldStateLost(`shard ${group}: ${result.ok ? '' : result.error.code}`)
@@ -38,6 +39,11 @@ export function heldShard(
   const pace: Pace = { gets: FIRST_GETS }
   return { group, range, here, fetch: need => fetchElsewhere(ask, need, pace) }
 }
+
+/** Many large values can also overflow the queue to this member, or take too long. */
+const mayBeTooLarge = ({ code }: KvError, { gets }: StoreNeed): boolean =>
+  code === 'responseTooLarge' ||
+  (gets.length > FIRST_GETS && (code === 'timeout' || code === 'timeoutConnectionLost'))
 
 type Ask = (need: StoreNeed) => Promise<ShardRowsRead | 'tooLarge'>
 
