@@ -15,6 +15,7 @@ import { tendRoster } from './members/roster.js'
 import { tendWays } from './members/ways.js'
 import { sayZone } from './members/zone.js'
 import { beginWaitingInstalls } from './replicas/installQueue.js'
+import { tendLag } from './replicas/lagging.js'
 import { openMissing } from './replicas/missingReplicas.js'
 import { tendReplicas } from './replicas/replicas.js'
 import { confirmRightHalves } from './replicas/rightHalves.js'
@@ -76,6 +77,7 @@ export function doDuties(turn: Turn): void {
     retryWaiting(turn, group)
     driveOrphans(turn, group)
     driveInstall(turn, group)
+    tendLag(turn, group)
     noticeUnfilled(turn, group)
     if (share.has(group)) driveMembership(turn, group)
     losePatienceWithOracle(turn, group)

@@ -4,7 +4,7 @@ import type { Raft } from '@kvorum/raft'
 import { highestLevelOf } from './members/levels.js'
 import { isUnchecked } from './state/checking.js'
 import { headerTerm, toldOfOnlyShard } from './state/headers.js'
-import { isLagging } from './state/lag.js'
+import { isLagging, lagsAfterMove } from './state/lag.js'
 import { isArriving, isLearnerMember, leaderNode, leads, metaLeader, metaOf } from './state/membership.js'
 import type { Group, NodeState } from './state/state.js'
 import { diskRoomLeft } from './store/diskRoom.js'
@@ -115,7 +115,7 @@ const APPLY_LAG_MAX = 5_000
 
 /** Others answer for a lagging replica. If a move has brought it here, that is no different from before the move. */
 function isBehind(group: Group, { commit }: Raft): boolean {
-  if (isLagging(group)) return group.lag?.cause !== 'move'
+  if (isLagging(group)) return !lagsAfterMove(group)
   return commit - group.machine.applied > APPLY_LAG_MAX
 }
 

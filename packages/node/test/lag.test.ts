@@ -1,26 +1,18 @@
 import t from 'tap'
-import {
-  groupId,
-  META_GROUP,
-  pointRange,
-  rangeOp,
-  utf8,
-  type ClientRequest,
-  type KeyRange,
-} from '@kvorum/model'
+import { groupId, META_GROUP, pointRange, rangeOp, utf8, type KeyRange } from '@kvorum/model'
 import { encodeMetaCommand, placedShard } from '@kvorum/placement'
 import { statusOf } from '#src/status.js'
 import { entriesTo, holdBack } from './heldBack.js'
-import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { get, leader, pairs, put, reply } from './requests.js'
-import { write } from './threeShards.js'
+import { leadWith, revisionOf, write } from './threeShards.js'
 import { isCreated, seen, watch } from './watching.js'
 
 /** A replica that has much to apply, such as all that was written while it received a snapshot. */
 
 const FIRST = groupId(1)
 const KEY = pointRange(utf8('a'))
-const RECENT: ClientRequest = { kind: 'read', op: rangeOp(KEY), serializable: false, maxAgeMs: 50 }
+const RECENT = { kind: 'read', op: rangeOp(KEY), serializable: false, maxAgeMs: 50 } as const
 const HALVES: KeyRange[] = [
   { start: new Uint8Array(0), end: utf8('m') },
   { start: utf8('m'), end: null },
@@ -73,6 +65,7 @@ for (const layout of ['one shard', 'two shards'] as const) {
     cluster.run(2_000)
     reply(cluster.ask(writer, put('a', 'after')))
     t.match(pairs(cluster.ask(target, get(KEY), 100)), [/^a=after@/])
+    t.match(pairs(cluster.ask(target, get(KEY, true), 100)), [/^a=after@/])
     t.match(pairs(cluster.ask(target, RECENT, 100)), [/^a=after@/])
     cluster.until(() => seen(target, 1).length === 3, 200)
     t.same(problemsOf(target), [], 'a load balancer need not skip it')
@@ -143,3 +136,83 @@ for (const [entries, outcome] of [
     cluster.until(() => member.results.has(read) && replicaOf(member).lag === null)
     t.match(pairs(member.resultOf(read)), [/^a=last@/])
   })
+
+t.test('two replicas that are far behind do not pass the leadership back and forth', async t => {
+  const limits = { snapshotEntries: 10, catchUpEntries: 5, flushAfterMs: 5 }
+  const cluster = new MiniCluster({ nodes: 5, ranges: HALVES, oracle: true, limits })
+  cluster.until(() => [0, 1, 2].every(group => cluster.leaderOf(group) !== undefined))
+  const [slow, writer] = [cluster.nodes.slice(0, 2), cluster.nodes[4]!]
+  for (const group of [0, 1, 2]) leadWith(writer, group)
+  for (const member of slow) member.kill()
+  cluster.run(1_000)
+  for (let i = 0; i < 40; i++) reply(cluster.ask(writer, put('a', 'before')))
+  cluster.run(100)
+  const chunks = holdBack(cluster, ({ kind }) => kind === 'snapshotChunk')
+  for (const member of slow) member.restart()
+  cluster.until(() => slow.every(member => replicaOf(member).installing !== null))
+  const entries = slow.map(({ id }) => holdBack(cluster, entriesTo(id, FIRST)))
+  cluster.run(20)
+  reply(cluster.ask(writer, write({ kind: 'delete', range: HALVES[0]!, prevKv: false })))
+  chunks.release()
+  cluster.until(() => slow.every(hasInstalled))
+  for (const member of slow) member.storeDelay = 20_000
+  for (const { release } of entries) release()
+  cluster.run(1_000)
+  const { term } = replicaOf(writer).raft!
+  writer.request({ kind: 'moveLeader', group: FIRST, to: slow[0]!.id })
+  cluster.run(3_000)
+  t.equal(replicaOf(writer).raft!.term, term + 3, 'each of them has led once, and then the third voter')
+  t.ok(cluster.ask(writer, put('a', 'after'), 500).ok)
+})
+
+t.test('without a leader, a replica that has applied what it knows serves watches again', async t => {
+  const { cluster, writer, target } = moving('two shards')
+  cluster.until(() => target.state.groups.get(FIRST)?.installing != null)
+  writeDuringSnapshot(cluster, writer, target)
+  for (const node of cluster.nodes) if (node !== target) node.kill()
+  watch(target, 2, { range: KEY, startRevision: 1 })
+  cluster.run(2_000)
+  t.match(seen(target, 2).join(), /^\d+ a=before$/)
+})
+
+/** A follower that has proved its age a moment ago, and has just sent a read to the leader because it is 20 entries behind. */
+function fallenBehind(options: MiniOptions) {
+  const cluster = new MiniCluster({ limits: { lagEntriesMax: 10 }, ...options })
+  cluster.until(() => [0, 1].every(group => cluster.leaderOf(group) !== undefined))
+  cluster.run(500)
+  const writer = cluster.leaderOf(1)!
+  const member = cluster.nodes.find(node => node !== writer && node.state.groups.has(FIRST))!
+  watch(member, 1, { range: KEY })
+  cluster.until(() => isCreated(member, 1))
+  reply(cluster.ask(writer, put('a', 'old')))
+  reply(cluster.ask(member, get(KEY)))
+  const { release } = holdBack(cluster, entriesTo(member.id, FIRST))
+  for (let i = 0; i < 20; i++) reply(cluster.ask(writer, put('a', 'new')))
+  const revision = revisionOf(cluster.ask(member, get(KEY), 300))
+  return { cluster, writer, member, revision, release }
+}
+
+t.test('a serializable read does not go back behind a read that the leader has answered', async t => {
+  const { cluster, member } = fallenBehind({})
+  t.match(pairs(cluster.ask(member, get(KEY, true))), [/^a=new@/])
+})
+
+t.test('a follower that has fallen behind and is cut off answers aged reads and liveness checks', async t => {
+  const { cluster, member } = fallenBehind({})
+  for (const node of cluster.nodes) if (node !== member) node.kill()
+  t.match(pairs(cluster.ask(member, { ...RECENT, maxAgeMs: 60_000 }, 100)), [/^a=old@/])
+  t.ok(cluster.ask(member, { kind: 'read', op: rangeOp(KEY), serializable: true, isProbe: true }, 100).ok)
+})
+
+t.test('watchers stay with a follower that has fallen behind, so a compaction does not end them', async t => {
+  const { cluster, writer, member, revision, release } = fallenBehind({
+    nodes: 4,
+    replicas: 3,
+    ...LAYOUTS['two shards'],
+  })
+  reply(cluster.ask(writer, { kind: 'compact', revision, physical: false }))
+  cluster.run(200)
+  release()
+  cluster.run(1_000)
+  t.equal(seen(member, 1).length, 21)
+})

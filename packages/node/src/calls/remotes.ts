@@ -1,5 +1,6 @@
 import { META_GROUP, type GroupId, type NodeId } from '@kvorum/model'
 import { descriptorOf, placedShard, wantedNodes } from '@kvorum/placement'
+import { lagsAfterMove } from '../state/lag.js'
 import { metaOf } from '../state/membership.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { failCall, type Call } from './calls.js'
@@ -88,8 +89,9 @@ function retrySoon({ state, now }: Turn, { misses }: Remote): void {
 
 /** What a node answered to a request for a shard elsewhere. */
 export function noteRemote(state: NodeState, group: GroupId, node: NodeId, leads: boolean): void {
-  const isDamaged = (state.groups.get(group)?.quarantined ?? null) !== null
-  if (!isDamaged && !isReadElsewhere(state, group) && !isMissing(state, group) && !mayHaveLeft(state, group))
+  const here = state.groups.get(group)
+  const isUnfit = here !== undefined && (here.quarantined !== null || lagsAfterMove(here))
+  if (!isUnfit && !isReadElsewhere(state, group) && !isMissing(state, group) && !mayHaveLeft(state, group))
     return
   const remote = remoteOf(state, group)
   if (leads) {

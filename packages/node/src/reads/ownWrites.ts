@@ -1,6 +1,7 @@
 import type { ClientRequest, Index, Millis, Revision } from '@kvorum/model'
 import { hasState } from '../state/groupMachine.js'
 import { toldOfOnlyShard } from '../state/headers.js'
+import { lagsAfterMove } from '../state/lag.js'
 import { inOracleMode } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 
@@ -85,5 +86,5 @@ function lacks(state: NodeState, { revision, index }: Position): boolean {
 function firstReplica({ groups, shards }: NodeState): Group | null {
   const first = shards.shards[0]
   const group = first === undefined ? undefined : groups.get(first.group)
-  return group !== undefined && hasState(group) && !group.isDropped ? group : null
+  return group !== undefined && hasState(group) && !group.isDropped && !lagsAfterMove(group) ? group : null
 }

@@ -1,7 +1,9 @@
+import { isElsewhere } from '../calls/remotes.js'
+import { handOver } from '../consensus/consensus.js'
 import { takeReads } from '../reads/reads.js'
 import { hasState } from '../state/groupMachine.js'
 import type { Lag } from '../state/lag.js'
-import { leads } from '../state/membership.js'
+import { leads, nodeOfReplica } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
 
 /**
@@ -10,20 +12,34 @@ import type { Group, Turn } from '../state/state.js'
  * proved that it keeps up: it has applied the index of a read round that began less than an election timeout ago.
  */
 export function beginLag(turn: Turn, group: Group, cause: Lag['cause']): void {
-  group.lag = { since: turn.now, cause }
+  group.lag = { since: turn.now, cause, handsOverAt: 0 }
   turn.routing.push(...takeReads(group))
   askForProof(turn, group)
 }
 
 /** Part of the duties. */
 export function tendLag(turn: Turn, group: Group): void {
-  const { lag, reads } = group
+  const { lag } = group
   if (group.machine.kind === 'meta' || !hasState(group)) return
   if (lag === null) {
-    if (!leads(group) && unapplied(group) > turn.state.options.limits.lagEntriesMax)
-      beginLag(turn, group, 'log')
-  } else if (reads.proven.askedAt >= lag.since && !isProofOverdue(turn, group, lag)) group.lag = null
-  else askForProof(turn, group)
+    if (fallsBehind(turn, group)) beginLag(turn, group, 'log')
+  } else if (hasCaughtUp(turn, group, lag)) group.lag = null
+  else {
+    askForProof(turn, group)
+    if (leads(group) && isFarBehind(turn, group, lag)) passOnLeadership(turn, group, lag)
+  }
+}
+
+const fallsBehind = ({ state }: Turn, group: Group): boolean =>
+  !leads(group) && unapplied(group) > state.options.limits.lagEntriesMax
+
+function hasCaughtUp(turn: Turn, group: Group, lag: Lag): boolean {
+  if (group.reads.proven.askedAt >= lag.since && !isProofOverdue(turn, group, lag)) return true
+  // Without a leader there is no proof, and nobody else to ask.
+  const { raft } = group
+  const isAlone =
+    raft !== null && !leads(group) && turn.now - raft.contactAt > turn.state.options.electionTimeoutMs
+  return isAlone && unapplied(group) <= 0
 }
 
 /** Committed entries, as far as this replica knows. Reads have heard from the leader of entries that are not here yet. */
@@ -32,14 +48,30 @@ function unapplied({ raft, reads, machine }: Group): number {
   return Math.max(raft?.commit ?? 0, awaited) - machine.applied
 }
 
+/** Only after a snapshot: otherwise all replicas may be as far behind, as when the whole cluster has restarted. */
+const isFarBehind = (turn: Turn, group: Group, lag: Lag): boolean =>
+  lag.cause !== 'log' && unapplied(group) > 0 && isProofOverdue(turn, group, lag)
+
 /**
- * As the leader it would answer no write before it has worked off its log. This counts only after a snapshot: otherwise all replicas may
- * be as far behind, as when the whole cluster has restarted.
+ * It would answer no write before it has worked off its log. It cannot tell how much the others have applied, so the leadership goes
+ * around the voters until one keeps it.
  */
-export function isFarBehind(turn: Turn, group: Group): boolean {
-  const { lag } = group
-  if (lag === null || lag.cause === 'log' || !hasState(group)) return false
-  return unapplied(group) > 0 && isProofOverdue(turn, group, lag)
+function passOnLeadership(turn: Turn, group: Group, lag: Lag): void {
+  const { state, now } = turn
+  // The leader of such a shard follows the meta group's, and would come straight back.
+  if (state.shards.shards.length === 1 && !isElsewhere(state, group.id)) return
+  const raft = group.raft!
+  if (now < lag.handsOverAt || raft.transfer !== null) return
+  const { voters } = raft.config
+  const own = voters.indexOf(raft.id)
+  for (const voter of [...voters.slice(own + 1), ...voters.slice(0, Math.max(own, 0))]) {
+    const node = nodeOfReplica(group, voter)
+    if (node === null || state.peers.get(node)?.connected !== true) continue
+    handOver(turn, group, candidate => candidate === node)
+    if (raft.transfer === null) continue
+    lag.handsOverAt = now + state.options.electionTimeoutMs
+    return
+  }
 }
 
 const isProofOverdue = ({ state, now }: Turn, { reads }: Group, { since }: Lag): boolean =>

@@ -91,6 +91,7 @@ function addRight(turn: Turn, left: Group, machine: Machine): Group {
   // Compared as the left was; and nobody else need ask for the leadership.
   right.checking.trusted = left.checking.trusted
   right.opening = null
+  right.lag = left.lag && { since: turn.now, cause: left.lag.cause, handsOverAt: 0 }
   state.groups.set(id, right)
   state.hub.shards.set(id, createShardHub([id], machine.revision))
   state.flushing.dirty.add(right)

@@ -9,6 +9,7 @@ import {
   type ClientRequest,
   type ClientResult,
   type GroupId,
+  type Index,
   type NodeId,
   type Term,
 } from '@kvorum/model'
@@ -45,7 +46,7 @@ import { queueResolve } from '../revisions/leaderRevisions.js'
 import { queueForOracle } from '../revisions/oracle.js'
 import { noteDemand } from '../shards/demand.js'
 import { isUnchecked } from '../state/checking.js'
-import { isLagging } from '../state/lag.js'
+import { isLagging, lagsAfterMove } from '../state/lag.js'
 import {
   awaitsOracleMode,
   inOracleMode,
@@ -155,7 +156,7 @@ export function receiveReply(turn: Turn, from: NodeId, id: number, result: Clien
     callMoved(turn, group ?? null, call)
     return
   }
-  if (result.ok && group !== undefined && (isSerializable(call.request) || isFirstPage(call.request)))
+  if (result.ok && group !== undefined && isWholeRead(call.request))
     group.reads.seen = Math.max(group.reads.seen, result.value.header.revision)
   if (isAnswer || call.group === null) finishCall(turn, call, result)
   else takeBackFrom(turn, call.group, call, from)
@@ -355,13 +356,14 @@ export function placeCall(turn: Turn, group: Group, call: Call): void {
   } else if (request.kind === 'hashKv') hashForCall(turn, group, call, request.revision)
   else if (isFilling(group) && isAsked(call)) askFilled(turn, group, call)
   else if (isUnchecked(group) && isAsked(call)) awaitCheck(turn, group, call)
-  else if (isLagging(group) && isAsked(call) && wouldWait(group, request)) askFilled(turn, group, call)
   else if (request.kind === 'leaseList') readLocally(turn, group, call)
-  else if (request.kind === 'read' && request.at !== undefined) readAt(turn, group, call, request.at.index)
+  else if (request.kind === 'read' && request.at !== undefined)
+    placeReadAt(turn, group, call, request.at.index)
   else if (isSerializable(request) && takesOracleRevisions(group)) queueRead(turn, group, call)
-  else if (isSerializable(request) && hasReadNewer(group)) askFilled(turn, group, call)
+  else if (isSerializable(request) && hasReadNewer(group) && !isProbe(request)) askFilled(turn, group, call)
   else if (isSerializable(request)) readLocally(turn, group, call)
   else if (answersAged(turn, group, call)) return
+  else if (request.kind === 'read' && isLagging(group) && isAsked(call)) sendToLeader(turn, group, call)
   else if (request.kind === 'barrier' && group.id !== META_GROUP) confirmAlarms(turn, call)
   else if (request.kind === 'read' || request.kind === 'barrier') queueRead(turn, group, call)
   else if (request.kind === 'moveLeader') askToMoveLeader(turn, group, call, request)
@@ -405,9 +407,11 @@ const isSerializable = (request: ClientRequest): boolean => request.kind === 're
  */
 const takesOracleRevisions = ({ machine }: Group): boolean => !servesDenseReads(machine.revisions.mode)
 
-/** Of the only shard. The next pages are serializable reads at its revision. */
-const isFirstPage = (request: ClientRequest): boolean =>
-  request.kind === 'read' && request.pageBytes !== undefined && request.at === undefined
+/** Not a part at a given index. Later serializable reads, such as the next pages of a range, must not see less than it did. */
+const isWholeRead = (request: ClientRequest): boolean => request.kind === 'read' && request.at === undefined
+
+/** A liveness check must not depend on other members. */
+const isProbe = (request: ClientRequest): boolean => request.kind === 'read' && request.isProbe === true
 
 function awaitCheck(turn: Turn, group: Group, call: Call): void {
   if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
@@ -418,13 +422,12 @@ function awaitCheck(turn: Turn, group: Group, call: Call): void {
  * A replica that waits for its state, as long as a large snapshot may take. Others can answer, also before this one has passed
  * the data check: its snapshot may be waiting for a split that this node has to ask for.
  */
-const isFilling = ({ id, machine }: Group): boolean => id !== META_GROUP && machine.installing
+const isFilling = (group: Group): boolean =>
+  group.id !== META_GROUP && (group.machine.installing || lagsAfterMove(group))
 
-/** Whether it is a read that needs entries which this replica may not have applied yet. */
-function wouldWait(group: Group, request: ClientRequest): boolean {
-  if (request.kind !== 'read') return false
-  if (request.at !== undefined) return request.at.index > group.machine.applied
-  return !request.serializable || takesOracleRevisions(group)
+function placeReadAt(turn: Turn, group: Group, call: Call, index: Index): void {
+  if (index > group.machine.applied && isLagging(group) && isAsked(call)) sendToLeader(turn, group, call)
+  else readAt(turn, group, call, index)
 }
 
 /** This replica can neither answer the call nor say who leads. A hash is always of the asked node's own rows. */

@@ -7,7 +7,18 @@ export interface Lag {
   readonly since: Millis
   /** It has installed a snapshot, for a move or otherwise, or has fallen behind in its log. */
   readonly cause: 'move' | 'snapshot' | 'log'
+  /** It passes a leadership on no sooner than this. */
+  handsOverAt: Millis
 }
 
-/** Whether reads and watches are better served by the shard's leader. */
+/** Whether reads that need its newest entries go to the leader. */
 export const isLagging = (group: Group): boolean => group.lag !== null && !leads(group)
+
+/**
+ * Watchers that were served from elsewhere during the snapshot stay there. Those of a replica that falls behind in its log stay with it:
+ * it will have all their events, and the leader may have compacted some.
+ */
+export const lagsAfterSnapshot = (group: Group): boolean => isLagging(group) && group.lag?.cause !== 'log'
+
+/** Its member goes on as it did without a replica. */
+export const lagsAfterMove = (group: Group): boolean => isLagging(group) && group.lag?.cause === 'move'

@@ -1,6 +1,6 @@
 import { passesFence, type GroupId, type Millis, type Revision, type WatchCreate } from '@kvorum/model'
 import { isElsewhere } from '../calls/remotes.js'
-import { isLagging } from '../state/lag.js'
+import { lagsAfterSnapshot } from '../state/lag.js'
 import type { Turn } from '../state/state.js'
 import { createShardHub, isUnused, type ShardHub } from './hub.js'
 import { servedMachine } from './hubState.js'
@@ -37,14 +37,14 @@ export interface RemoteReading {
   again: Millis
 }
 
-/** Whether a watch of these shards is read from other nodes. A lagging replica counts as missing. */
+/** Whether a watch of these shards is read from other nodes. A replica that lags after its snapshot counts as missing. */
 export function isRemote(turn: Turn, groups: readonly GroupId[]): boolean {
   let isAnyMissing = false
   for (const id of groups) {
     if (servedMachine(turn.state, id) === null) {
       if (!mayAskFor(turn, id)) return false
       isAnyMissing = true
-    } else if (isLagging(turn.state.groups.get(id)!) && mayAskFor(turn, id)) isAnyMissing = true
+    } else if (lagsAfterSnapshot(turn.state.groups.get(id)!) && mayAskFor(turn, id)) isAnyMissing = true
   }
   return isAnyMissing
 }
@@ -118,7 +118,7 @@ export function passesFences(turn: Turn, groups: readonly GroupId[], create: Wat
 export const heardOf = ({ shards }: RemoteReading): Revision =>
   Math.max(0, ...shards.map(({ promised }) => promised?.revision ?? 0))
 
-/** Hubs whose watchers have to find another: the map has changed, or all their shards are here now. */
+/** Hubs whose watchers have to find another: the map has changed, or all their shards are here now and have caught up. */
 export function outdatedRemotes(turn: Turn): [string, ShardHub][] {
   const outdated: [string, ShardHub][] = []
   for (const [name, hub] of turn.state.hub.remote.hubs)
