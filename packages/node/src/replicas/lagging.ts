@@ -12,6 +12,7 @@ import type { Group, Turn } from '../state/state.js'
  * proved that it keeps up: it has applied the index of a read round that began less than an election timeout ago.
  */
 export function beginLag(turn: Turn, group: Group, cause: Lag['cause']): void {
+  if (turn.state.options.limits.lagEntriesMax === Infinity) return
   group.lag = { since: turn.now, cause, handsOverAt: 0 }
   turn.routing.push(...takeReads(group))
   askForProof(turn, group)

@@ -208,6 +208,7 @@ export interface NodeLimits {
   readonly shardCachesBytesMax: number
   readonly catchUpEntries: number
   readonly catchUpBytes: number
+  /** Infinity: no replica ever lags, not even after a snapshot, as in older releases. */
   readonly lagEntriesMax: number
   /** Applied entries after which the log's start is purged (etcd: --snapshot-count). */
   readonly snapshotEntries: number

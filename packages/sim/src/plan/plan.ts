@@ -120,7 +120,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       lineKeysMin: tuning.lineKeysMin ?? LIMITS.lineKeysMin,
       scanningReadsMax: tuning.scanningReadsMax ?? LIMITS.scanningReadsMax,
       largeReadsMax: tuning.largeReadsMax ?? LIMITS.largeReadsMax,
-      lagEntriesMax: tuning.lagEntriesMax ?? LIMITS.lagEntriesMax,
+      lagEntriesMax: tuning.lagEntriesMax ?? (draw < 15 ? Infinity : LIMITS.lagEntriesMax),
       snapshotPageRowsMax: tuning.pageRowsMax,
       pageBytesMax: tuning.pageBytesMax,
     },

@@ -43,10 +43,11 @@ export interface SwarmOptions {
  *    12   reads that may be so old; in the profile `moves`: members in zones
  *    13   leaders hand over among the other faults
  *    14   no move shrinks a shard that may lose a log to damage; a newcomer that was removed keeps its disk
+ *    15   replicas lag, and leave their reads to the leader
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 14
+export const NEWEST_DRAW: Draw = 15
 
 export interface ClusterOptions {
   readonly nodes: number
