@@ -159,6 +159,7 @@ function mergeLogged({ withheld }: Group, merge: LoggedMerge): void {
 
 /** Whether a merge that this node may have helped to commit needs the replica's rows. Then it takes no snapshot. */
 export function isPromised(state: NodeState, right: Group): boolean {
+  if (isAboutToAbsorb(state, right)) return true
   for (const left of state.groups.values()) {
     if (left.withheld.merges.length === 0 || left.raft === null || !hasState(left)) continue
     dropPastMerges(left)
@@ -167,6 +168,10 @@ export function isPromised(state: NodeState, right: Group): boolean {
   }
   return false
 }
+
+/** This node leads the left shard, and has decided on `absorb` earlier in the turn. The entry is in its log only at the end of the turn. */
+const isAboutToAbsorb = ({ merging }: NodeState, right: Group): boolean =>
+  merging?.right === right.id && merging.call?.done === false && hasState(right) && isFrozen(right.machine)
 
 function dropPastMerges({ withheld, raft, machine }: Group): void {
   withheld.merges = withheld.merges.filter(merge => merge.index > machine.applied && isInLog(raft!, merge))

@@ -520,4 +520,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'the simulated operator moved a running member to a new address without restarting it',
   },
+  {
+    seed: 131,
+    profile: 'turnover',
+    draw: 14,
+    found: 'a leader gave up the right shard for a snapshot in the turn in which it proposed to absorb it',
+  },
 ]
