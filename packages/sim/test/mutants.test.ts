@@ -39,3 +39,15 @@ t.test('a mutant whose text has gone is noticed', async t => {
   const gone = { ...MUTANTS[0]!, text: 'what nobody ever wrote' }
   t.throws(() => hunt(copy, gone, 1), /0 times, not once/)
 })
+
+t.test('a known seed that also fails without the mutant does not count', async t => {
+  const [broken, other] = ['M19', 'M45'].map(id => ALL.find(mutant => mutant.id === id)!)
+  const harmless = {
+    ...broken!,
+    file: other!.file,
+    text: other!.text,
+    replacement: other!.text,
+    also: [broken!],
+  }
+  t.equal(hunt(copy, harmless, harmless.seeds.length).seedsToKill, null)
+})

@@ -19,7 +19,7 @@ export function hunt(copy: BuiltCopy, mutant: Mutant, seedsMax: number): Hunted 
   const known = mutant.seeds.slice(0, seedsMax)
   for (const [at, seed] of known.entries()) {
     const found = attempt(copy, mutant, seed, 1)
-    if (found !== null) return { mutant, seedsToKill: at + 1, ...found }
+    if (found !== null && found.seed !== null) return { mutant, seedsToKill: at + 1, ...found }
   }
   for (let from = 1; from <= seedsMax - known.length;) {
     const found = attempt(copy, mutant, from, seedsMax - known.length - from + 1)

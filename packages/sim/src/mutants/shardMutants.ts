@@ -183,9 +183,9 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 13,
-    seeds: [1],
+    seeds: [10],
     test: 'placement/dist/test/revisionLeader.test.js',
-    breaks: 'I30',
+    breaks: 'I28',
   },
   {
     id: 'M46',
@@ -436,7 +436,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'crowds',
     draw: 13,
-    seeds: [5],
+    seeds: [8],
     breaks: 'I27',
   },
   {
