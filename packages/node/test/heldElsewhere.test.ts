@@ -8,6 +8,7 @@ import {
   refuse,
   utf8,
   type ClientRequest,
+  type ClientResult,
   type HeldShard,
 } from '@kvorum/model'
 import { createOverlay, createReader, hashKv, loadMachine, overlaySnapshot, type Step } from '@kvorum/machine'
@@ -151,6 +152,24 @@ t.test('what is compacted while it is read elsewhere is lost, and so is a shard 
   await t.rejects(cut.fetch({ gets: [utf8('x')], scans: [] }), HeldStateLost)
 })
 
+const ROWS = Array.from({ length: 128 }, (_, at) => Buffer.from(`${at}`))
+
+/** A shard whose leader has these values for the rows that it is asked for. Null: its reply is lost. */
+function answeredBy(valuesOf: (gets: readonly Uint8Array[]) => readonly Uint8Array[] | null): HeldShard {
+  const part = { group: groupId(1), range: ALL_KEYS, index: 0, here: false }
+  const answer = (request: ClientRequest): ClientResult => {
+    const values = valuesOf((request as Extract<ClientRequest, { kind: 'rows' }>).need.gets)
+    if (values === null) return refuse('timeoutConnectionLost')
+    const body = encodeReply({ kind: 'rows', compactRevision: 0, values, pages: [] })
+    return ok({ header: { revision: 1, term: 1 }, body })
+  }
+  return heldShard(
+    part,
+    () => t.fail('not asked') as never,
+    request => Promise.resolve(answer(request)),
+  )
+}
+
 for (const [valueBytes, expected] of [
   [100, [16, 112, 128]],
   [500_000, [16, ...Array<number>(120).fill(2)]],
@@ -158,43 +177,20 @@ for (const [valueBytes, expected] of [
   t.test(`rows of ${valueBytes} bytes are looked up in requests that suit their size`, async t => {
     const sizes: number[] = []
     const value = new Uint8Array(valueBytes)
-    const part = { group: groupId(1), range: ALL_KEYS, index: 0, here: false }
-    const shard = heldShard(
-      part,
-      () => t.fail('not asked') as never,
-      request => {
-        const { gets } = (request as Extract<ClientRequest, { kind: 'rows' }>).need
-        sizes.push(gets.length)
-        const body = encodeReply({
-          kind: 'rows',
-          compactRevision: 0,
-          values: gets.map(() => value),
-          pages: [],
-        })
-        return Promise.resolve(ok({ header: { revision: 1, term: 1 }, body }))
-      },
-    )
-    const gets = Array.from({ length: 128 }, (_, at) => utf8(`${at}`))
-    for (let page = 0; page < 2; page++) t.equal((await shard.fetch({ gets, scans: [] })).values.length, 128)
+    const shard = answeredBy(gets => {
+      sizes.push(gets.length)
+      return gets.map(() => value)
+    })
+    for (let page = 0; page < 2; page++)
+      t.equal((await shard.fetch({ gets: ROWS, scans: [] })).values.length, ROWS.length)
     t.same(sizes, expected)
   })
 
 t.test('a large request whose reply is lost is made again in smaller ones', async t => {
-  const part = { group: groupId(1), range: ALL_KEYS, index: 0, here: false }
-  const shard = heldShard(
-    part,
-    () => t.fail('not asked') as never,
-    request => {
-      const { gets } = (request as Extract<ClientRequest, { kind: 'rows' }>).need
-      if (gets.length > 16) return Promise.resolve(refuse('timeoutConnectionLost'))
-      const body = encodeReply({ kind: 'rows', compactRevision: 0, values: gets, pages: [] })
-      return Promise.resolve(ok({ header: { revision: 1, term: 1 }, body }))
-    },
-  )
-  const gets = Array.from({ length: 128 }, (_, at) => Buffer.from(`${at}`))
-  const { values } = await shard.fetch({ gets, scans: [] })
+  const shard = answeredBy(gets => (gets.length > 16 ? null : gets))
+  const { values } = await shard.fetch({ gets: ROWS, scans: [] })
   t.same(
     values.map(value => Buffer.from(value!)),
-    gets,
+    ROWS,
   )
 })
