@@ -407,7 +407,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'lateShifts',
     draw: 14,
-    seeds: [33],
+    seeds: [591, 600],
+    test: 'node/dist/test/secondCopy.test.js',
   },
   {
     id: 'M90',
