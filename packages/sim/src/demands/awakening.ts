@@ -3,12 +3,8 @@ import type { Cluster } from '../cluster/cluster.js'
 import { MILLISECOND, type Micros } from '../determinism/schedule.js'
 import { check } from '../invariants/violation.js'
 
-/**
- * I55: where all members start at once, the shards have their leaders this soon behind the meta group. The voters ask in turn, and
- * those with the shortest logs cannot win: one of three, or two of five.
- */
-const behindMetaMax = (members: number): Micros =>
-  (100 + 200 * Math.max(1, Math.floor(members / 2))) * MILLISECOND
+/** I55: where all members start at once, the shards have their leaders this soon behind the meta group. */
+const BEHIND_META_MAX: Micros = 300 * MILLISECOND
 const LOOK_EVERY = 10 * MILLISECOND
 
 /** Looks who leads from now on, until every group has a leader; `over` ends it before that. */
@@ -25,10 +21,7 @@ export function awaken(cluster: Cluster, over: () => boolean): void {
       return
     }
     const behind = metaSince === null ? 0 : schedule.now - metaSince
-    check(behind <= behindMetaMax(cluster.nodes.length), 'I55', () => ({
-      group: without,
-      milliseconds: behind / MILLISECOND,
-    }))
+    check(behind <= BEHIND_META_MAX, 'I55', () => ({ group: without, milliseconds: behind / MILLISECOND }))
     schedule.after(LOOK_EVERY, 'awakening', look)
   }
   look()

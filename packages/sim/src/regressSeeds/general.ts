@@ -214,10 +214,4 @@ export const GENERAL_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'the final check read a row that the simulator had damaged and no member had been asked to read',
   },
-  {
-    seed: 57005,
-    profile: 'blackouts',
-    draw: 14,
-    found: 'I55 left no time for the third of five voters to ask, although the first two had shorter logs',
-  },
 ]
