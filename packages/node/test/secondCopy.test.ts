@@ -536,3 +536,20 @@ t.test('a follower keeps the entry that it has committed with a leader that has 
   cluster.run(5_000)
   t.equal(valuesAt(other), 'a=old')
 })
+
+t.test(
+  'during a merge, a removed member stays in the right shard while the left one has no leader',
+  async t => {
+    const { cluster, leader, other, third } = ledByFirst()
+    cluster.nodesMayEnd = true
+    cluster.isLost = parcel => isOf(parcel, 1)
+    reply(cluster.ask(leader, merge(1, 2)))
+    cluster.until(() => cluster.leaderOf(1) === undefined)
+    order(leader, { kind: 'removeMember', node: third.id, strict: false })
+    cluster.run(1_000)
+    t.equal(votersOf(leader, 3), 2)
+    t.equal(votersOf(leader, 2), 3)
+    cluster.isLost = () => false
+    cluster.until(() => startsAt(other).length === 2 && votersOf(other, 1) === 2)
+  },
+)

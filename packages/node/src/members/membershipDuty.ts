@@ -83,9 +83,10 @@ function waitsForRightHalf(turn: Turn, left: Group, { promote, remove }: ConfigC
 
 /** A voter of the left shard needs its replica of the right one to commit their merge, so the left shard lets it go first. */
 function votesOnMerge(state: NodeState, { merge }: MetaState, right: Group, id: ReplicaId): boolean {
-  const left = merge?.right === right.id ? (state.groups.get(merge.left)?.raft ?? null) : null
-  // A leader that the left shard has let go hears no more from it.
-  if (left === null || left.lost || left.leader === NO_REPLICA) return false
+  if (merge?.right !== right.id) return false
+  const left = state.groups.get(merge.left)?.raft ?? null
+  // Anybody may vote there. Only the leader does not wait to find out: the left shard may have let it go without a word.
+  if (left === null || left.lost || left.leader === NO_REPLICA) return id !== right.replica
   return isVoter(configAt(left, left.commit), id)
 }
 

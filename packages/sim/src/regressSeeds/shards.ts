@@ -526,4 +526,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'a leader gave up the right shard for a snapshot in the turn in which it proposed to absorb it',
   },
+  {
+    seed: 63012,
+    profile: 'turnover',
+    draw: 15,
+    found: 'the leader of the right shard knew nothing of the left one, and let a voter of their merge go',
+  },
 ]
