@@ -6,8 +6,8 @@ import { stepGroup } from './consensus.js'
 
 /**
  * After a start nobody need wait for an election timeout. As soon as a majority of the voters is there they ask for the
- * leadership in turn, two heartbeats each, beginning with the first one: that one leads all groups of a cluster that starts as
- * a whole. The next one's turn matters where the first has the shorter log, or asked somebody who was not ready yet. Where
+ * leadership in turn, beginning with the first one: that one leads all groups of a cluster that starts as a whole.
+ * The next one's turn matters where the first has the shorter log, or asked somebody who was not ready yet. Where
  * somebody is being voted for, nobody else asks; and where there is a leader, the pre-vote finds out and nothing happens.
  */
 export interface Opening {
@@ -22,6 +22,8 @@ export const createOpening = (): Opening => ({ begun: null, term: 0, heldUntil: 
 
 /** Of one voter, in heartbeats: in the second it asks again, if those whom it asked were not ready. */
 const TURN_BEATS = 2
+/** Among more than three voters, the first two may both have logs that are too short. The third must not wait long. */
+const turnBeats = ({ config }: Raft): number => (config.voters.length > 3 ? 1 : TURN_BEATS)
 /** In heartbeats: a vote is written down by both sides. */
 const VOTE_BEATS = 3
 /** In election timeouts; then the timers of raft have taken over. */
@@ -48,7 +50,7 @@ export function openElection(turn: Turn, group: Group): boolean {
     opening.term = raft.term
     opening.heldUntil = now + VOTE_BEATS * heartbeatMs
   }
-  const turns = Math.floor((now - opening.begun) / (TURN_BEATS * heartbeatMs))
+  const turns = Math.floor((now - opening.begun) / (turnBeats(raft) * heartbeatMs))
   if (now < opening.heldUntil || present[turns % present.length] !== raft.id) return false
   opening.heldUntil = now + heartbeatMs
   stepGroup(turn, group, { kind: 'campaign', now })

@@ -341,7 +341,7 @@ export const MUTANTS: readonly Mutant[] = [
     id: 'M60',
     title: 'after a start the first voter asks once, and then everybody waits for an election timeout',
     file: 'node/dist/consensus/opening.js',
-    text: 'const turns = Math.floor((now - opening.begun) / (TURN_BEATS * heartbeatMs));',
+    text: 'const turns = Math.floor((now - opening.begun) / (turnBeats(raft) * heartbeatMs));',
     replacement: 'const turns = 0;\n    group.opening = null;',
     profile: 'blackouts',
     virtualSeconds: 16,

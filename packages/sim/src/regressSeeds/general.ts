@@ -214,4 +214,11 @@ export const GENERAL_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'the final check read a row that the simulator had damaged and no member had been asked to read',
   },
+  {
+    seed: 57005,
+    profile: 'blackouts',
+    draw: 14,
+    found:
+      'after a restart of five members, a shard waited out the turns of two voters whose logs were too short',
+  },
 ]
