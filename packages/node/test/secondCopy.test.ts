@@ -16,7 +16,7 @@ import { isPromised } from '#src/consensus/withheld.js'
 import type { Group } from '#src/state/state.js'
 import type { Parcel } from '#src/state/types.js'
 import { entriesTo, type Matcher } from './heldBack.js'
-import { merge, split, startsAt, untilShards, valuesAt } from './merges.js'
+import { merge, reshape, split, startsAt, untilShards, valuesAt } from './merges.js'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { get, pairs, put, reply } from './requests.js'
 import { leadWith, ledByFirst, threeShards, write, type Led } from './threeShards.js'
@@ -70,6 +70,25 @@ t.test('the left half keeps its log only until a majority has the right half', a
   led.cluster.run(11_000)
   writeMany(led, 'a')
   t.ok(kept() < 10)
+})
+
+t.test('a member with an old map keeps its log if a merge and a split have cancelled out', async t => {
+  const led = ledByFirst(SHORT_LOG)
+  const { cluster, leader, other } = led
+  reshape(cluster, merge(2, 3), 2)
+  cluster.isLost = (parcel, to) =>
+    isOf(parcel, 4) || (to === other.id && (isOf(parcel, 0) || isOf(parcel, 1)))
+  writeMany(led, 'a')
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.until(() => startsAt(leader).length === 1)
+  reply(cluster.ask(leader, split('h')))
+  cluster.until(() => startsAt(leader).length === 2)
+  cluster.isLost = (parcel, to) => isOf(parcel, 4) || (to === other.id && isOf(parcel, 0))
+  cluster.until(() => replica(other, 1).machine.shard?.epoch === 4)
+  const { applied } = replica(other, 1).machine
+  cluster.run(500)
+  writeMany(led, 'a')
+  t.ok(replica(other, 1).raft!.base.index <= applied)
 })
 
 t.test('the left half gives its log up when the disk is low', async t => {

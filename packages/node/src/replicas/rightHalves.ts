@@ -1,4 +1,4 @@
-import { rangeCovers, type GroupId } from '@kvorum/model'
+import type { GroupId } from '@kvorum/model'
 import { SPLIT_BASE } from '@kvorum/machine'
 import { descriptorOf, placedShard, type ShardDescriptor } from '@kvorum/placement'
 import { areClaimsKnown, hasState } from '../state/groupMachine.js'
@@ -20,11 +20,10 @@ export function confirmRightHalves({ state }: Turn): void {
   for (const group of waiting) group.awaitsRightHalf = lefts.has(group.id) || isAheadOfMap(state, group)
 }
 
-/** Then the map does not list the right half yet. */
+/** Then the map may not list the right half yet. The keys do not tell: the shard may have absorbed others before it was split. */
 function isAheadOfMap({ shards }: NodeState, { id, machine }: Group): boolean {
   const mapped = descriptorOf(shards, id)
-  const { range, epoch } = machine.shard!
-  return mapped === undefined || (mapped.epoch < epoch && !rangeCovers(range, mapped.range))
+  return mapped === undefined || mapped.epoch < machine.shard!.epoch
 }
 
 /** Ids only grow, so a shard was split from the nearest one before it that has a lower id. */

@@ -532,4 +532,11 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 15,
     found: 'the leader of the right shard knew nothing of the left one, and let a voter of their merge go',
   },
+  {
+    seed: 97,
+    profile: 'shiftChanges',
+    draw: 14,
+    found:
+      'a member with an old map took a shard that was merged and split again for unchanged, and purged its log',
+  },
 ]
