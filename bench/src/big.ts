@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util'
+import { backups } from './big/backups.js'
 import { manyDeletions } from './big/deletions.js'
 import { longHistory } from './big/history.js'
 import { manyKeys } from './big/keys.js'
@@ -16,7 +17,7 @@ import { positive } from './options.js'
 
 /** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers, stalled, prefixes, shards, leases, deletions, history, outage, logs or move
+  --only NAME        keys, watchers, stalled, prefixes, shards, leases, deletions, history, outage, logs, move or backups
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
@@ -28,7 +29,8 @@ const USAGE = `npm run bench:big -- [options]
   --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)
   --outage N         shards that are written while a member is down, compared with a tenth (300)
   --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)
-  --move N           keys of a busy shard that moves to a fourth member (600000)`
+  --move N           keys of a busy shard that moves to a fourth member (600000)
+  --backups N        keys in a snapshot file, made by members that have all shards or only some (200000)`
 
 const { values } = parseArgs({
   options: {
@@ -44,6 +46,7 @@ const { values } = parseArgs({
     outage: { type: 'string', default: '300' },
     logs: { type: 'string', default: '600000' },
     move: { type: 'string', default: '600000' },
+    backups: { type: 'string', default: '200000' },
     'distinct-values': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
@@ -59,6 +62,7 @@ const TRIALS = {
   outage,
   logs: longLogs,
   move: busyMove,
+  backups,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),
 }
 

@@ -113,6 +113,8 @@ export type ErrorCode =
   | 'quarantined'
   /** Of a read that may be so old: this member may be further behind, and does not learn whether it is. */
   | 'tooOld'
+  /** A snapshot file or hash of all shards was begun several times, and each time a shard changed or did not answer. */
+  | 'shardUnread'
   | 'internal'
 
 /**

@@ -95,6 +95,7 @@ const CODES: Readonly<Record<ErrorCode, true>> = {
   authOutdated: true,
   quarantined: true,
   tooOld: true,
+  shardUnread: true,
   internal: true,
 }
 

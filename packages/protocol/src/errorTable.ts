@@ -157,6 +157,7 @@ export const ERRORS: Readonly<
   authOutdated: own('unavailable', 'users and roles are changing, try again'),
   crossShard: own('unimplemented', 'transaction over several shards'),
   tooOld: own('unavailable', 'this member cannot tell whether its copy is as new as the read wants it'),
+  shardUnread: own('unavailable', 'a shard could not be read to the end, try again'),
   quarantined: own('unavailable', 'this replica is damaged and being rebuilt, ask another member'),
   internal: own('internal', 'internal error'),
 }

@@ -129,6 +129,7 @@ t.test('our own errors say more, and never pose as etcd', async t => {
     'shardChanged',
     'shardNotFound',
     'shardNotPlaced',
+    'shardUnread',
     'splitKeyInvalid',
     'staleRoute',
     'tooManyLeases',

@@ -137,6 +137,12 @@ t.test('a merge that a better log does not have leaves the right shard as it was
   t.same(await keysIn(t, parts, 13), ['x-key', 'a-key'], 'without what was written after that merge')
 })
 
+t.test('the rows of a shard that is left out are not taken from the store of its neighbour', async t => {
+  const [left, right] = await partsOf(member(1, logOf(1, [put('a-key', 13)]), FROZEN))
+  t.same(await keysIn(t, [left!, right!], 13), ['x-key', 'a-key'])
+  t.same(await keysIn(t, [left!, { ...right!, replica: null }], 13), ['a-key'])
+})
+
 t.test('a merge in the best log is kept, although it may not be committed', async t => {
   const parts = await partsOf(
     member(1, logOf(0, [ABSORB, put('y-key', 12)]), FROZEN),

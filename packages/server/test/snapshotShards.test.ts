@@ -16,6 +16,7 @@ import {
   replicaId,
   toHex,
   utf8,
+  type HeldShard,
   type HeldState,
   type KeyRange,
   type LeaseId,
@@ -198,6 +199,58 @@ t.test('several shards make the file that one shard makes', async t => {
       t.strictSame(several, one)
     }
     t.match(await hashHeld(hashes[1]!, 13, NEVER), { ok: false, error: { code: 'futureRevision' } })
+  }
+})
+
+const MANY: readonly Step[] = Array.from({ length: 600 }, (_, at) =>
+  put(at + 2, `${'akx'[at % 3]}${at % 200}`),
+)
+const LAST = MANY.at(-1)!.revision
+
+/** The middle shard is elsewhere. This member's store has other rows of its keys, as a replica leaves them that has moved away. */
+function middleElsewhere(steps: readonly Step[]): HeldState {
+  const leftovers = steps.map(step => ({ ...step, key: step.key.replace('k', 'l') }))
+  const store = heldAfter(SHARDS, leftovers, LAST)
+  const fetch = (need: StoreNeed): Promise<StoreAnswer> => store.fetch(need)
+  const apart = heldAfter(SHARDS, steps, LAST, true)
+  const shards = apart.shards!.map((shard, at) => (at === 1 ? shard : { ...shard, here: true, fetch }))
+  return { ...apart, fetch, shards }
+}
+
+t.test('shards that are here and elsewhere make the same file, whatever else the store holds', async t => {
+  for (const steps of [MANY, [...MANY, { revision: 300, key: '', op: 'compact' } as const]]) {
+    const expected = await bucketOf(t, heldAfter([ALL_KEYS], steps, null), 'key')
+    t.ok(expected.length > 400)
+    t.strictSame(await bucketOf(t, middleElsewhere(steps), 'key'), expected)
+  }
+})
+
+t.test('the history is read once for all shards that are here', async t => {
+  const held = middleElsewhere(MANY)
+  let rows = 0
+  const fetch = async (need: StoreNeed): Promise<StoreAnswer> => {
+    const answer = await held.fetch(need)
+    for (const page of answer.pages) rows += page.rows.length
+    return answer
+  }
+  const shards = held.shards!.map(shard => (shard.here ? { ...shard, fetch } : shard))
+  await bucketOf(t, { ...held, fetch, shards }, 'key')
+  t.ok(rows < MANY.length * 1.1, `${rows} rows`)
+})
+
+t.test('a read that fails at any point fails the file', async t => {
+  const held = middleElsewhere(MANY)
+  const expected = await bucketOf(t, held, 'key')
+  for (let reads = 0; ; reads++) {
+    let left = reads
+    const failing = (shard: HeldShard): HeldShard => ({
+      ...shard,
+      fetch: need => (left-- === 0 ? Promise.reject(new HeldStateLost('gone')) : shard.fetch(need)),
+    })
+    const shards = held.shards!.map(shard => (shard.here ? shard : failing(shard)))
+    const entries = await bucketOf(t, { ...held, shards }, 'key').catch(String)
+    if (left >= 0) return void t.strictSame(entries, expected)
+    t.match(entries, /gone/, `read ${reads}`)
   }
 })
 

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import type { HeldState } from '@kvorum/model'
+import { HeldStateLost, type HeldState } from '@kvorum/model'
 import { SILENT } from '@kvorum/server'
 import { Snapshots } from '#src/snapshot/snapshots.js'
 import { FakeNode } from './fakeNode.js'
@@ -50,6 +50,15 @@ t.test('a client that goes away ends the work, and the view is closed', async t 
   t.match(await snapshots.make(gone.signal), { ok: false, error: { code: 'canceled' } })
   t.equal(closed, 1)
   t.same(readdirSync(join(directory, 'snapshots')), [])
+})
+
+t.test('a shard that changes during every attempt is named', async t => {
+  const node = new HoldingNode()
+  let attempts = 0
+  const fetch = (): Promise<never> => Promise.reject(new HeldStateLost(`shard ${++attempts} was compacted`))
+  node.answer = () => Promise.resolve({ revision: null, fetch, close: () => undefined })
+  const made = await new Snapshots(node, t.testdir(), SILENT).make(NEVER)
+  t.match(made, { ok: false, error: { code: 'shardUnread', detail: 'shard 3 was compacted' } })
 })
 
 t.test('without room on the disk nothing is begun', async t => {

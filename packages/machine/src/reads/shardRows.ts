@@ -1,12 +1,21 @@
-import { LIMITS, rangeContains, type ShardRowsRead, type StoreNeed, type StoreScan } from '@kvorum/model'
+import {
+  LIMITS,
+  rangeContains,
+  type ShardRowsRead,
+  type StoreNeed,
+  type StoreRow,
+  type StoreScan,
+} from '@kvorum/model'
 import type { MergedPage } from '../rows/mergePage.js'
 import { GROUP_ROWS, isAttachment, parseAttachmentKey, TABLES, userKeyOf } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import { getRows, scanRows } from '../rows/view.js'
 import type { Reader } from './reader.js'
 
-/** Pages without a row of the shard after which whoever asks is told how far the scan has come. */
-const LOOKED_MAX = 64
+/** Pages after which whoever asks gets what was found, and is told how far the scan has come. */
+const LOOKED_MAX = 16
+/** Of a page in which most rows belong to other shards. */
+const SKIPPED_ROWS_MAX = 512
 
 /** Rows of the reader's shard for somebody who is elsewhere. Other shards' rows lie between them, and are left out. */
 export function* readShardRows(reader: Reader, { gets, scans }: StoreNeed): Step<ShardRowsRead> {
@@ -22,12 +31,22 @@ export function* readShardRows(reader: Reader, { gets, scans }: StoreNeed): Step
   }
 }
 
+/** Scans on while other shards' rows leave the page short: each page costs the asker a round trip. */
 function* pageOf(reader: Reader, scan: StoreScan, first: MergedPage): Step<MergedPage> {
+  const rows: StoreRow[] = []
+  let bytes = 0
   let page = first
   for (let looked = 1; ; looked++) {
-    const rows = page.rows.filter(({ key }) => isRowOf(reader, key))
-    if (rows.length > 0 || page.next === null || looked === LOOKED_MAX) return { rows, next: page.next }
-    page = (yield* scanRows(reader.view, [{ ...scan, gte: page.next }]))[0]!
+    const before = rows.length
+    for (const row of page.rows) {
+      if (!isRowOf(reader, row.key)) continue
+      if (rows.length >= scan.rowsMax || bytes >= scan.bytesMax) return { rows, next: row.key }
+      rows.push(row)
+      bytes += row.key.length + row.value.length
+    }
+    const isWhole = rows.length > 0 && rows.length - before === page.rows.length
+    if (isWhole || page.next === null || looked === LOOKED_MAX) return { rows, next: page.next }
+    page = (yield* scanRows(reader.view, [{ ...scan, gte: page.next, rowsMax: SKIPPED_ROWS_MAX }]))[0]!
   }
 }
 

@@ -38,6 +38,8 @@ export interface OldVersion {
   readonly revision: Revision
   readonly sub: number
   readonly key: Uint8Array
+  /** Of its row. */
+  readonly bytes: number
 }
 
 export interface OldVersions {
@@ -69,7 +71,7 @@ export function* nextOldVersions({ reader, tables }: OldVersions): Step<OldVersi
   for (const { key, value } of page.rows) {
     const version = versionOf(reader, key, value)
     if (version !== null && version.mod < reader.compactRevision) {
-      found.push({ revision: version.mod, sub: version.sub ?? 0, key: version.key })
+      found.push({ revision: version.mod, sub: version.sub ?? 0, key: version.key, bytes: value.length })
     }
   }
   return found
@@ -111,6 +113,7 @@ function versionOf(reader: Reader, rowKey: Uint8Array, value: Uint8Array): KeyVa
 
 export interface Changes {
   readonly reader: Reader
+  readonly has: (key: Uint8Array) => boolean
   /** What is left of the history; null: nothing. */
   rows: RowRange | null
   revision: Revision
@@ -118,9 +121,14 @@ export interface Changes {
   sub: number
 }
 
-/** Those after `since`, or all that there are. */
-export const openChanges = (reader: Reader, since: Revision = 0): Changes => ({
+/** Those after `since`, or all that there are. `has` picks the keys, if they are not those of the reader's shard. */
+export const openChanges = (
+  reader: Reader,
+  since: Revision = 0,
+  has = (key: Uint8Array): boolean => rangeContains(reader.range, key),
+): Changes => ({
   reader,
+  has,
   rows: {
     gte: historyStart(since > 0 ? since + 1 : reader.compactRevision),
     lt: historyStart(reader.revision + 1),
@@ -139,7 +147,7 @@ export function* nextChanges(changes: Changes): Step<NumberedChange[] | null> {
   for (const { key, value } of page.rows) {
     const at = parseHistoryKey(key)
     if (at === null) throw new CorruptRecordError(key, 'not a history row')
-    if (!rangeContains(reader.range, at.key)) continue
+    if (!changes.has(at.key)) continue
     found.push({ ...at, kind: decodeHistory(reader.checksum, key, value).kind })
   }
   const puts = found.filter(({ kind }) => kind === 'put')

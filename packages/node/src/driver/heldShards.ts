@@ -30,14 +30,20 @@ export function heldShard(
     const result = await request({ kind: 'rows', group, range, index, need })
     if (!result.ok && mayBeTooLarge(result.error, need)) return 'tooLarge'
     const reply = result.ok ? decodeReply(result.value.body) : null
-    if (reply?.kind !== 'rows')
-      throw new HeldStateLost(`shard ${group}: ${result.ok ? '' : result.error.code}`)
+    if (reply?.kind !== 'rows') throw new HeldStateLost(`shard ${group} ${whyUnread(result)}`)
     compacted ??= reply.compactRevision
-    if (reply.compactRevision !== compacted) throw new HeldStateLost(`shard ${group} was compacted`)
+    if (reply.compactRevision !== compacted) throw new HeldStateLost(`shard ${group} was compacted meanwhile`)
     return reply
   }
   const pace: Pace = { gets: FIRST_GETS }
   return { group, range, here, fetch: need => fetchElsewhere(ask, need, pace) }
+}
+
+function whyUnread(result: ClientResult): string {
+  if (result.ok) return 'gave an unexpected answer'
+  return result.error.code === 'staleRoute'
+    ? 'was split or merged meanwhile'
+    : `did not answer (${result.error.code})`
 }
 
 /** Many large values can also overflow the queue to this member, or take too long. */

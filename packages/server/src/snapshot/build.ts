@@ -24,6 +24,7 @@ import { codec } from '@kvorum/protocol'
 import { addEntry, closeBucket, openBucket } from '@kvorum/storage'
 import { alarmEntries } from './alarmBucket.js'
 import { authEntries, type BucketEntry, roleEntries, userEntries } from './authBuckets.js'
+import { changesOf } from './changeOrder.js'
 import { EndedLeases } from './endedLeases.js'
 import {
   BUCKETS,
@@ -39,7 +40,7 @@ import {
 import { fingerprintAt } from './fingerprint.js'
 import { RECOVERY_KEY, type RecoveryRecord } from './recoveryRecord.js'
 import { SnapshotFile } from './snapshotFile.js'
-import { changesOf, loadEach, openShards, runOn, type OpenShard, type ShardReader } from './shardSources.js'
+import { loadEach, openShards, runOn, type OpenShard, type ShardReader } from './shardSources.js'
 import { VersionOrder } from './versionOrder.js'
 
 /** What a file can restore: any revision from the oldest to the newest. */
@@ -238,9 +239,6 @@ const KEY_VALUE = codec('mvccpb.KeyValue')
 const encodeKeyValue = ({ key, create, mod, version, value, lease }: KeyValue): Uint8Array =>
   KEY_VALUE.encode({ key, create_revision: create, mod_revision: mod, version, value, lease })
 
-/** Versions loaded at a time: they may be large. */
-const VERSIONS_MAX = 64
-
 async function fillKeys(file: SnapshotFile, source: Source): Promise<void> {
   const readers = readersOf(source)
   await addChanges(file, source, readers, await fillOldVersions(file, source, readers))
@@ -300,15 +298,8 @@ async function fillOldVersions(
   const order = await VersionOrder.create(join(source.directory, 'order'), source.encrypted)
   let last: RevisionKey = { revision: 0, sub: 0, tombstone: false }
   try {
-    for (const { reader, run } of readers) {
-      const old = openOldVersions(reader)
-      for (;;) {
-        const page = await run(nextOldVersions(old))
-        if (page === null) break
-        await order.add(page)
-      }
-    }
-    for await (const page of order.sorted(VERSIONS_MAX)) {
+    for (const reader of readers) await nameOldVersions(reader, order)
+    for await (const page of order.sorted()) {
       const versions = await loadEach(readers, page)
       versions.forEach((kv, i) => {
         const { revision, sub } = page[i]!
@@ -324,6 +315,12 @@ async function fillOldVersions(
   } finally {
     await order.close()
   }
+}
+
+async function nameOldVersions({ reader, run }: ShardReader, order: VersionOrder): Promise<void> {
+  const old = openOldVersions(reader)
+  for (let page = await run(nextOldVersions(old)); page !== null; page = await run(nextOldVersions(old)))
+    await order.add(page)
 }
 
 const LEASE = codec('leasepb.Lease')

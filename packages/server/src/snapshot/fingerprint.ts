@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { Revision } from '@kvorum/model'
-import { changesOf, type ShardReader } from './shardSources.js'
+import { changesOf } from './changeOrder.js'
+import type { ShardReader } from './shardSources.js'
 
 /**
  * A hash of the changes at one revision above the compacted one. It tells apart two histories that use the same revisions, such as

@@ -14,11 +14,7 @@ import {
 import {
   loadMachine,
   loadOldVersions,
-  nextChanges,
-  openChanges,
-  type Changes,
   type Machine,
-  type NumberedChange,
   type OldVersion,
   type Reader,
   type Step,
@@ -31,6 +27,7 @@ export type RunStep = <Value>(step: Step<Value>) => Promise<Value>
 /** A shard of a held state, here or elsewhere, with the way to its rows. */
 export interface OpenShard {
   readonly machine: Machine
+  /** Shards that are read from the same store, up to the same revision, may share one. */
   readonly run: RunStep
   /** Later changes in its range are not its own; absent: all are. */
   readonly upTo?: Revision
@@ -76,7 +73,7 @@ export async function openShards(
   const shards: OpenShard[] = []
   for (const shard of apart) {
     const { group, range, here } = shard
-    const runThere = runOn(need => shard.fetch(need), signal)
+    const runThere = here ? run : runOn(need => shard.fetch(need), signal)
     const machine = await runThere(loadMachine({ group, range, checksum }))
     if (machine === null || machine.installing)
       throw new HeldStateLost(`shard ${group} is not there any more`)
@@ -91,10 +88,10 @@ export async function openShards(
 function checkWhole(ranges: readonly KeyRange[]): void {
   let at: Uint8Array | null = ALL_KEYS.start
   for (const { start, end } of ranges) {
-    if (at === null || compareBytes(start, at) !== 0) throw new HeldStateLost('a shard was cut meanwhile')
+    if (at === null || compareBytes(start, at) !== 0) throw new HeldStateLost('a shard was split meanwhile')
     at = end
   }
-  if (at !== null) throw new HeldStateLost('a shard was cut meanwhile')
+  if (at !== null) throw new HeldStateLost('a shard was split meanwhile')
 }
 
 /** The versions that are named, of whichever shard, in their order. The readers are in the order of their keys. */
@@ -104,16 +101,16 @@ export async function loadEach(
 ): Promise<KeyValue[]> {
   const [first] = readers
   if (readers.length === 1 && first !== undefined) return first.run(loadOldVersions(first.reader, named))
-  const byReader = new Map<ShardReader, OldVersion[]>()
+  const byRun = new Map<RunStep, { reader: Reader; own: OldVersion[] }>()
   for (const old of named) {
-    const owner = readerOf(readers, old.key)
-    const others = byReader.get(owner)
-    if (others === undefined) byReader.set(owner, [old])
-    else others.push(old)
+    const { reader, run } = readerOf(readers, old.key)
+    const others = byRun.get(run)
+    if (others === undefined) byRun.set(run, { reader, own: [old] })
+    else others.own.push(old)
   }
   const loaded = new Map<OldVersion, KeyValue>()
   await Promise.all(
-    [...byReader].map(async ([{ reader, run }, own]) => {
+    [...byRun].map(async ([run, { reader, own }]) => {
       const versions = await run(loadOldVersions(reader, own))
       own.forEach((old, at) => loaded.set(old, versions[at]!))
     }),
@@ -121,8 +118,8 @@ export async function loadEach(
   return named.map(old => loaded.get(old)!)
 }
 
-/** They cover all keys. */
-function readerOf(readers: readonly ShardReader[], key: Uint8Array): ShardReader {
+/** The one that has the key, if any has. */
+export function readerOf(readers: readonly ShardReader[], key: Uint8Array): ShardReader {
   let low = 0
   for (let high = readers.length - 1; low < high;) {
     const middle = (low + high + 1) >> 1
@@ -130,66 +127,4 @@ function readerOf(readers: readonly ShardReader[], key: Uint8Array): ShardReader
     else high = middle - 1
   }
   return readers[low]!
-}
-
-/** The changes of all shards after a revision, in the order of their revisions; a page of each in memory. */
-export async function* changesOf(
-  readers: readonly ShardReader[],
-  since: Revision,
-): AsyncGenerator<readonly NumberedChange[], void, undefined> {
-  const streams = readers.map(({ reader, run }) => streamOf(openChanges(reader, since), run))
-  if (streams.length === 1) {
-    for (let page = await streams[0]!.next(); page !== null; page = await streams[0]!.next()) yield page
-    return
-  }
-  const heads = await Promise.all(streams.map(stream => headOf(stream)))
-  let last = { revision: 0, sub: -1 }
-  for (;;) {
-    const first = earliest(heads)
-    if (first === null) return
-    const change = first.page[first.at++]!
-    // Numbers count within a shard; those of a transaction over several must differ in the file.
-    const sub = change.revision === last.revision ? Math.max(change.sub, last.sub + 1) : change.sub
-    last = { revision: change.revision, sub }
-    yield [{ ...change, sub }]
-    if (first.at === first.page.length) await refill(first)
-  }
-}
-
-interface ChangeStream {
-  next(): Promise<readonly NumberedChange[] | null>
-}
-
-const streamOf = (changes: Changes, run: RunStep): ChangeStream => ({
-  next: () => run(nextChanges(changes)),
-})
-
-interface Head {
-  readonly stream: ChangeStream
-  /** Empty: the stream is at its end. */
-  page: readonly NumberedChange[]
-  at: number
-}
-
-async function headOf(stream: ChangeStream): Promise<Head> {
-  const head: Head = { stream, page: [], at: 0 }
-  await refill(head)
-  return head
-}
-
-async function refill(head: Head): Promise<void> {
-  head.at = 0
-  let page = await head.stream.next()
-  while (page !== null && page.length === 0) page = await head.stream.next()
-  head.page = page ?? []
-}
-
-function earliest(heads: readonly Head[]): Head | null {
-  let first: Head | null = null
-  for (const head of heads) {
-    const change = head.page[head.at]
-    if (change !== undefined && (first === null || change.revision < first.page[first.at]!.revision))
-      first = head
-  }
-  return first
 }

@@ -136,7 +136,7 @@ export class Snapshots {
 
   #failure(error: unknown, signal: AbortSignal): ReturnType<typeof refuse> {
     if (signal.aborted) return refuse('canceled')
-    if (error instanceof HeldStateLost) return refuse('unhealthy')
+    if (error instanceof HeldStateLost) return refuse('shardUnread', { detail: error.message })
     if (error instanceof CompactedError)
       return refuse('compacted', { compactRevision: error.compactRevision })
     if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return NO_ROOM

@@ -1,8 +1,12 @@
 import { mkdir, rm } from 'node:fs/promises'
-import { ByteReader, ByteWriter, LIMITS, type StoreWrite } from '@kvorum/model'
+import { ByteReader, ByteWriter, LIMITS, type StoreRow, type StoreWrite } from '@kvorum/model'
 import type { OldVersion } from '@kvorum/machine'
 import { EncryptedEngine, LevelEngine, type Engine } from '@kvorum/storage'
 import { passingCipher } from '../encryption/passingCipher.js'
+
+/** A batch is decoded and written in one piece, on the member's only thread. */
+const BATCH_VERSIONS_MAX = 1_024
+const BATCH_BYTES_MAX = 1024 * 1024
 
 /**
  * Sorts versions by the revision they were written at. There may be as many of them as there are keys,
@@ -27,20 +31,21 @@ export class VersionOrder {
 
   /** One that is added twice comes out once. */
   async add(versions: readonly OldVersion[]): Promise<void> {
-    const writes: StoreWrite[] = versions.map(({ revision, sub, key }) => ({
+    const writes: StoreWrite[] = versions.map(({ revision, sub, key, bytes }) => ({
       key: new ByteWriter(64).u64(BigInt(revision)).u32(sub).raw(key).finish(),
-      value: Buffer.alloc(0),
+      value: new ByteWriter(4).u32(bytes).finish(),
     }))
     await this.#engine.batch(writes, { sync: false })
   }
 
-  async *sorted(rowsMax: number): AsyncGenerator<OldVersion[], void, undefined> {
+  /** In batches that are worth a request to each shard, and whose values fit in memory. */
+  async *sorted(): AsyncGenerator<OldVersion[], void, undefined> {
     let gte: Uint8Array = Buffer.alloc(0)
-    const scan = { lt: Buffer.alloc(16, 0xff), reverse: false, values: false, rowsMax }
+    const scan = { lt: Buffer.alloc(16, 0xff), reverse: false, values: true, rowsMax: BATCH_VERSIONS_MAX }
     for (;;) {
       const need = { gets: [], scans: [{ ...scan, gte, bytesMax: LIMITS.pageBytesMax }] }
       const page = (await this.#engine.fetch(need)).pages[0]!
-      yield page.rows.map(({ key }) => parse(key))
+      yield* batchesOf(page.rows.map(parse))
       const last = page.rows.at(-1)
       if (!page.more || last === undefined) return
       gte = Buffer.concat([last.key, Buffer.of(0)])
@@ -53,7 +58,20 @@ export class VersionOrder {
   }
 }
 
-function parse(key: Uint8Array): OldVersion {
+function* batchesOf(versions: readonly OldVersion[]): Generator<OldVersion[]> {
+  let [batch, bytes]: [OldVersion[], number] = [[], 0]
+  for (const version of versions) {
+    batch.push(version)
+    bytes += version.bytes
+    if (bytes < BATCH_BYTES_MAX) continue
+    yield batch
+    ;[batch, bytes] = [[], 0]
+  }
+  if (batch.length > 0) yield batch
+}
+
+function parse({ key, value }: StoreRow): OldVersion {
   const input = new ByteReader(key)
-  return { revision: Number(input.u64()), sub: input.u32(), key: key.subarray(12) }
+  const bytes = new ByteReader(value).u32()
+  return { revision: Number(input.u64()), sub: input.u32(), key: key.subarray(12), bytes }
 }
