@@ -13,7 +13,7 @@ const MEMBERS = [3, 5]
 const VALUE = 'v'.repeat(256)
 const PATIENCE_MS = 900_000
 
-/** A member makes a snapshot file of keys that were written to all shards in turn, before and after a compaction. */
+/** Keys are written to all shards in turn. A member saves them before and after a compaction, and replays them to a watcher. */
 export async function backups(clusters: Clusters, count: number): Promise<string> {
   const rows: string[][] = []
   for (const shards of SHARDS)
@@ -22,7 +22,10 @@ export async function backups(clusters: Clusters, count: number): Promise<string
       rows.push([count, shards, nodes].map(String).concat(await trial(cluster, shards, count)))
       await clusters.close(cluster)
     }
-  return markdownTable(['keys', 'shards', 'members', 's with history', 'CPU s', 's compacted', 'CPU s'], rows)
+  return markdownTable(
+    ['keys', 'shards', 'members', 's to save', 's to save compacted', 's to watch all'],
+    rows,
+  )
 }
 
 async function trial(cluster: Cluster, shards: number, count: number): Promise<string[]> {
@@ -31,11 +34,12 @@ async function trial(cluster: Cluster, shards: number, count: number): Promise<s
   await db.close()
   const client = new RawClient({ endpoints: `http://${HOST}:${cluster.port(0)}`, timeoutMs: PATIENCE_MS })
   const whole = await costOf(cluster, () => save(client))
+  const watched = await costOf(cluster, () => watchAll(client, count))
   const { header } = await client.call('etcdserverpb.KV/Range', { key: Buffer.from('any') })
   await client.call('etcdserverpb.KV/Compact', { revision: header!.revision, physical: true })
   const compacted = await costOf(cluster, () => save(client))
   await client.close()
-  return [whole.seconds, whole.cpu, compacted.seconds, compacted.cpu].map(figure)
+  return [whole, compacted, watched].map(({ seconds }) => figure(seconds))
 }
 
 async function save(client: RawClient): Promise<void> {
@@ -45,4 +49,15 @@ async function save(client: RawClient): Promise<void> {
   let bytes = 0
   for await (const { blob } of stream) bytes += blob.length
   if (bytes === 0) throw new Error('the snapshot is empty')
+}
+
+async function watchAll(client: RawClient, count: number): Promise<void> {
+  const stream = await client.stream('etcdserverpb.Watch/Watch')
+  stream.send({ create_request: { key: Buffer.of(0), range_end: Buffer.of(0), start_revision: 1 } })
+  let left = count
+  for await (const { events, canceled } of stream) {
+    left -= events.length
+    if (left <= 0 || canceled) break
+  }
+  if (left > 0) throw new Error(`the watch ended ${left} events early`)
 }

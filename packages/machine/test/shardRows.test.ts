@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fromUtf8, LIMITS, NO_LEASE, utf8, type ShardRowsRead, type StoreScan } from '@kvorum/model'
-import { createReader, overlaySnapshot, readShardRows, userKeyOf } from '@kvorum/machine'
+import { createReader, overlaySnapshot, readHistory, readShardRows, userKeyOf } from '@kvorum/machine'
 import { tableRows, TABLES } from '#src/rows/rowKeys.js'
 import { createShard, drive, execute, flush } from './shard.js'
 
@@ -43,4 +43,19 @@ t.test('it ends at its size in bytes', async t => {
   const pages = pagesOf({ rowsMax: 64, bytesMax: 100 })
   t.strictSame(pages.flat(), OWN)
   t.ok(pages.every(({ length }) => length <= 4))
+})
+
+t.test('a watch that catches up skips the rows of other keys in large pages', async t => {
+  const reader = createReader(shard.machine, overlaySnapshot(shard.overlay))
+  const limits = { revisionsMax: CHANGES, bytesMax: Infinity }
+  let fetches = 0
+  const counted = { ...shard, atFetch: () => void fetches++ }
+  const keysFrom = (start: string): string[] => {
+    const range = { start: utf8(start), end: null }
+    const history = drive(counted, readHistory(reader, 1, reader.revision, limits, { range }))
+    return history.ok ? history.value.events.map(({ events }) => fromUtf8(events[0]!.kv.key)) : []
+  }
+  t.strictSame(keysFrom('z'), [])
+  t.ok(fetches < 8, `${fetches} fetches`)
+  t.strictSame(keysFrom('own'), OWN)
 })

@@ -168,6 +168,8 @@ export const LIMITS = {
   /** Rows and bytes of one page of a state store scan; a step of a long command works on one page. */
   pageRowsMax: 128,
   pageBytesMax: 256 * KiB,
+  /** Rows of a page of the history, if most of them are of other keys and are only skipped. More would make a turn long. */
+  skippedRowsMax: 1_024,
   /** Items that one step sorts. A long list in one piece would keep the node from its heartbeats. */
   sortStepItems: 2_048,
   /**
@@ -183,6 +185,8 @@ export const LIMITS = {
   rowCacheBytes: 48 * MiB,
   /** Recently scanned ranges that the state store keeps in memory. Without a bound, one export would load all keys. */
   scanCacheBytes: 32 * MiB,
+  /** Pages of the history that the state store keeps for other readers. One that is further behind reads for itself. */
+  sharedPagesMax: 32,
   /** A count bypasses that cache after so many keys, so that it does not evict everything else. */
   cachedCountKeysMax: 65_536,
   /** A background batch of the state store is written when this much has gathered, or after `flushAfterMs`. */

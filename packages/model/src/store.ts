@@ -25,6 +25,11 @@ export interface StoreScan {
   readonly bytesMax: number
   /** The store may answer from its cache. The page can then end before its limits, and have `more` although no row follows. */
   readonly cached?: boolean
+  /**
+   * Others may be reading the same rows, so the store may give all of them one page. Like a cached one, it can end early.
+   * Only for a forward scan with values, within one table.
+   */
+  readonly shared?: boolean
 }
 
 /** `more`: the page ended at a limit, not at the end of the range. A page with `more` holds at least one row. */

@@ -69,10 +69,11 @@ export function* readHistory(
   /** What `bytes` was before the open revision. */
   let before = 0
   let slice = 1
+  let rowsMax = CHANGES_MAX
   let gte = historyStart(from)
   const lt = historyStart(last + 1)
   for (;;) {
-    const page = (yield* scanRows(reader.view, [{ gte, lt, ...PAGE }]))[0]!
+    const page = (yield* scanRows(reader.view, [{ gte, lt, rowsMax, ...PAGE }]))[0]!
     const changes = parseChanges(reader.checksum, page.rows, range)
     const loaded: WatchEvent[] = []
     for (const [at, change] of changes.entries()) {
@@ -84,7 +85,13 @@ export function* readHistory(
         }
       }
       if (loaded.length === 0) {
-        loaded.push(...(yield* loadEvents(reader, changes.slice(at, at + slice), options.prev === true)))
+        loaded.push(
+          ...(yield* loadEvents(
+            reader,
+            changes.slice(at, at + Math.min(slice, CHANGES_MAX)),
+            options.prev === true,
+          )),
+        )
         const average = loaded.reduce((sum, each) => sum + bytesOf(each), 0) / loaded.length
         slice = nextSlice(slice, slice * average)
       }
@@ -101,6 +108,7 @@ export function* readHistory(
     const next = isQuietKey ? yield* skipToChange(reader, range.start, page, last) : page.next
     if (next === null) break
     gte = next
+    if (!isPoint(range)) rowsMax = nextRowsMax(rowsMax, changes.length)
   }
   if (open !== null) done.push(open)
   return ok({ events: done, next: Math.max(from, last + 1) })
@@ -108,7 +116,11 @@ export function* readHistory(
 
 const bytesOf = ({ kv, prev }: WatchEvent): number => chargeOf(kv) + (prev === null ? 0 : chargeOf(prev))
 
-const PAGE = { reverse: false, values: true, rowsMax: CHANGES_MAX, bytesMax: LIMITS.pageBytesMax }
+const PAGE = { reverse: false, values: true, bytesMax: LIMITS.pageBytesMax, shared: true }
+
+/** Pages grow while most rows are of other keys: a fetch costs as much as dozens of rows. */
+const nextRowsMax = (rowsMax: number, found: number): number =>
+  found > CHANGES_MAX / 2 ? rowsMax : Math.min(2 * rowsMax, LIMITS.skippedRowsMax)
 
 function parseChanges(
   checksum: Checksum,

@@ -13,9 +13,7 @@ import { getRows, scanRows } from '../rows/view.js'
 import type { Reader } from './reader.js'
 
 /** Pages after which whoever asks gets what was found, and is told how far the scan has come. */
-const LOOKED_MAX = 16
-/** Of a page in which most rows belong to other shards. */
-const SKIPPED_ROWS_MAX = 512
+const LOOKED_MAX = 8
 
 /** Rows of the reader's shard for somebody who is elsewhere. Other shards' rows lie between them, and are left out. */
 export function* readShardRows(reader: Reader, { gets, scans }: StoreNeed): Step<ShardRowsRead> {
@@ -46,7 +44,7 @@ function* pageOf(reader: Reader, scan: StoreScan, first: MergedPage): Step<Merge
     }
     const isWhole = rows.length > 0 && rows.length - before === page.rows.length
     if (isWhole || page.next === null || looked === LOOKED_MAX) return { rows, next: page.next }
-    page = (yield* scanRows(reader.view, [{ ...scan, gte: page.next, rowsMax: SKIPPED_ROWS_MAX }]))[0]!
+    page = (yield* scanRows(reader.view, [{ ...scan, gte: page.next, rowsMax: LIMITS.skippedRowsMax }]))[0]!
   }
 }
 
@@ -54,6 +52,7 @@ function* pageOf(reader: Reader, scan: StoreScan, first: MergedPage): Step<Merge
 const boundedScan = (scan: StoreScan): StoreScan => ({
   ...scan,
   reverse: false,
+  shared: scan.values && scan.gte[0] === TABLES.history && scan.lt[0] === TABLES.history,
   rowsMax: Math.min(scan.rowsMax, LIMITS.pageRowsMax),
   bytesMax: Math.min(scan.bytesMax, LIMITS.pageBytesMax),
 })

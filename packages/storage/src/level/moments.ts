@@ -1,7 +1,8 @@
-import type { StoreAnswer, StoreNeed } from '@kvorum/model'
+import type { StoreAnswer, StoreNeed, StorePage, StoreScan } from '@kvorum/model'
 import { readPage, readPages, type Database, type Snapshot } from './page.js'
 import { PinnedReader } from './pinnedReader.js'
 import type { ScanCache } from './scanCache.js'
+import { SharedPages } from './sharedPages.js'
 import type { HeldTables, TableGuard } from './tableGuard.js'
 import { completed, unanswered, type TableReader } from './tableReader.js'
 
@@ -16,6 +17,7 @@ export class Moments {
   readonly #db: Database
   readonly #guard: TableGuard
   readonly #cache: ScanCache
+  readonly #shared = new SharedPages<Moment>()
   readonly #open = new Set<Moment>()
   #present: Moment | null = null
 
@@ -28,7 +30,10 @@ export class Moments {
   /** Has every batch that has ended, and no other. The caller releases it. */
   holdPresent(): Moment {
     if (this.#present?.isHeld === true) return this.#present.hold()
-    const moment: Moment = new Moment(this.#db, this.#guard, this.#cache, () => this.#open.delete(moment))
+    const moment: Moment = new Moment(this.#db, this.#guard, this.#cache, this.#shared, () => {
+      this.#open.delete(moment)
+      this.#shared.forget(moment)
+    })
     this.#open.add(moment)
     this.#present = moment
     return moment.hold()
@@ -68,6 +73,7 @@ export class Moment {
   readonly #db: Database
   readonly #guard: TableGuard
   readonly #cache: ScanCache
+  readonly #shared: SharedPages<Moment>
   readonly #closed: () => void
   readonly #snapshot: Snapshot
   /** The last one that the snapshot has. */
@@ -78,10 +84,17 @@ export class Moment {
   #snapshotEnd: Promise<void> | null = null
   #end: Promise<void> | null = null
 
-  constructor(db: Database, guard: TableGuard, cache: ScanCache, closed: () => void) {
+  constructor(
+    db: Database,
+    guard: TableGuard,
+    cache: ScanCache,
+    shared: SharedPages<Moment>,
+    closed: () => void,
+  ) {
     this.#db = db
     this.#guard = guard
     this.#cache = cache
+    this.#shared = shared
     this.#closed = closed
     this.#snapshot = db.snapshot()
     this.#batch = cache.lastBatch
@@ -139,6 +152,7 @@ export class Moment {
 
   async #answer({ gets, scans }: StoreNeed): Promise<StoreAnswer> {
     this.#guard.prepare()
+    if (gets.length === 0 && scans.length === 1 && scans[0]!.shared === true) return this.#share(scans[0]!)
     if (!scans.some(scan => scan.cached === true)) return this.#read({ gets, scans })
     const cached = await this.#cache.readAll(scans, this.#batch)
     const missed = scans.filter((_, at) => cached[at] === null)
@@ -147,6 +161,12 @@ export class Moment {
     for (const [at, scan] of missed.entries()) this.#cache.keep(scan, pages[at]!, this.#batch)
     let next = 0
     return { values, pages: cached.map(page => page ?? pages[next++]!) }
+  }
+
+  async #share(scan: StoreScan): Promise<StoreAnswer> {
+    const read = async (wider: StoreScan): Promise<StorePage> =>
+      (await this.#read({ gets: [], scans: [wider] })).pages[0]!
+    return { values: [], pages: [await this.#shared.read(this, scan, read)] }
   }
 
   async #read({ gets, scans }: StoreNeed): Promise<StoreAnswer> {
