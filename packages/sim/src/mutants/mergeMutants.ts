@@ -38,7 +38,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [15],
+    seeds: [12],
   },
   {
     id: 'M71',

@@ -136,7 +136,7 @@ export const MUTANTS: readonly Mutant[] = [
       { file: 'node/dist/members/roster.js', text: '    leaveIfRemoved(turn);', replacement: '' },
     ],
     profile: 'members',
-    seeds: [22],
+    seeds: [21],
   },
   {
     id: 'M19',
@@ -164,7 +164,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].flatMap(late => late.rows()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [21],
+    seeds: [44],
     breaks: BY_ITSELF,
   },
   {
