@@ -168,7 +168,7 @@ export const LIMITS = {
   /** Rows and bytes of one page of a state store scan; a step of a long command works on one page. */
   pageRowsMax: 128,
   pageBytesMax: 256 * KiB,
-  /** Rows of a page of the history, if most of them are of other keys and are only skipped. More would make a turn long. */
+  /** Rows of a page, if most of them are only skipped. More would make a turn long. */
   skippedRowsMax: 1_024,
   /** Items that one step sorts. A long list in one piece would keep the node from its heartbeats. */
   sortStepItems: 2_048,

@@ -14,6 +14,8 @@ import type { Reader } from './reader.js'
 
 /** Pages after which whoever asks gets what was found, and is told how far the scan has come. */
 const LOOKED_MAX = 8
+/** The same if nothing was found. A read of several ranges fails on an empty page, so it must get past a large delete. */
+const LOOKED_IN_VAIN_MAX = 64
 
 /** Rows of the reader's shard for somebody who is elsewhere. Other shards' rows lie between them, and are left out. */
 export function* readShardRows(reader: Reader, { gets, scans }: StoreNeed): Step<ShardRowsRead> {
@@ -43,7 +45,8 @@ function* pageOf(reader: Reader, scan: StoreScan, first: MergedPage): Step<Merge
       bytes += row.key.length + row.value.length
     }
     const isWhole = rows.length > 0 && rows.length - before === page.rows.length
-    if (isWhole || page.next === null || looked === LOOKED_MAX) return { rows, next: page.next }
+    const isEnough = looked >= (rows.length > 0 ? LOOKED_MAX : LOOKED_IN_VAIN_MAX)
+    if (isWhole || isEnough || page.next === null) return { rows, next: page.next }
     page = (yield* scanRows(reader.view, [{ ...scan, gte: page.next, rowsMax: LIMITS.skippedRowsMax }]))[0]!
   }
 }

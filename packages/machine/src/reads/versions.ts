@@ -12,6 +12,7 @@ import {
   TABLES,
   unescapeKey,
 } from '../rows/rowKeys.js'
+import { nextSlice } from '../rows/slices.js'
 import type { Step } from '../rows/step.js'
 import { getRows, scanRows } from '../rows/view.js'
 import type { Reader } from './reader.js'
@@ -40,6 +41,8 @@ export interface OldVersion {
   readonly key: Uint8Array
   /** Of its row. */
   readonly bytes: number
+  /** It had been replaced when it was named. The key's current row is then not read: it may be much larger. */
+  readonly isPast: boolean
 }
 
 export interface OldVersions {
@@ -71,7 +74,8 @@ export function* nextOldVersions({ reader, tables }: OldVersions): Step<OldVersi
   for (const { key, value } of page.rows) {
     const version = versionOf(reader, key, value)
     if (version !== null && version.mod < reader.compactRevision) {
-      found.push({ revision: version.mod, sub: version.sub ?? 0, key: version.key, bytes: value.length })
+      const [bytes, isPast] = [value.length, key[0] === TABLES.past]
+      found.push({ revision: version.mod, sub: version.sub ?? 0, key: version.key, bytes, isPast })
     }
   }
   return found
@@ -79,19 +83,19 @@ export function* nextOldVersions({ reader, tables }: OldVersions): Step<OldVersi
 
 /** The versions that `nextOldVersions` named, in their order. */
 export function* loadOldVersions(reader: Reader, named: readonly OldVersion[]): Step<KeyValue[]> {
-  const current = yield* versionsIn(
+  const first = yield* versionsIn(
     reader,
-    named.map(({ key }) => currentKey(key)),
+    named.map(({ key, revision, isPast }) => (isPast ? pastKey(key, revision) : currentKey(key))),
   )
-  const isCurrent = ({ revision }: OldVersion, i: number): boolean => current[i]?.mod === revision
-  const replaced = named.filter((old, i) => !isCurrent(old, i))
+  const isFound = ({ revision }: OldVersion, i: number): boolean => first[i]?.mod === revision
+  const replaced = named.filter((old, i) => !isFound(old, i))
   const past = yield* versionsIn(
     reader,
     replaced.map(({ key, revision }) => pastKey(key, revision)),
   )
   let next = 0
   return named.map((old, i) => {
-    const version = (isCurrent(old, i) ? current[i] : past[next++]) ?? null
+    const version = (isFound(old, i) ? first[i] : past[next++]) ?? null
     if (version === null) throw new CorruptRecordError(pastKey(old.key, old.revision), 'the version is gone')
     return version
   })
@@ -113,48 +117,85 @@ function versionOf(reader: Reader, rowKey: Uint8Array, value: Uint8Array): KeyVa
 
 export interface Changes {
   readonly reader: Reader
-  readonly has: (key: Uint8Array) => boolean
+  readonly share: ChangesShare
   /** What is left of the history; null: nothing. */
   rows: RowRange | null
+  /** Read from the history, and still without their values. */
+  named: NamedChange[]
+  /** How many values are loaded next. It follows their size. */
+  slice: number
   revision: Revision
   /** The next number within `revision`. */
   sub: number
 }
 
-/** Those after `since`, or all that there are. `has` picks the keys, if they are not those of the reader's shard. */
+/** For one of several readers whose changes are merged. */
+export interface ChangesShare {
+  readonly has: (key: Uint8Array) => boolean
+  /** Of all shards, from 0 to 1. Each reader holds a page, so one with a small part gets small pages. */
+  readonly part: number
+}
+
+type NamedChange = HistoryKey & { readonly kind: 'put' | 'delete' }
+
+/** From this part on, pages have their full size. */
+const FULL_PART = 1 / 16
+
+/** Those after `since`, or all that there are. */
 export const openChanges = (
   reader: Reader,
   since: Revision = 0,
-  has = (key: Uint8Array): boolean => rangeContains(reader.range, key),
+  share: ChangesShare = { has: key => rangeContains(reader.range, key), part: 1 },
 ): Changes => ({
   reader,
-  has,
+  share,
   rows: {
     gte: historyStart(since > 0 ? since + 1 : reader.compactRevision),
     lt: historyStart(reader.revision + 1),
   },
+  named: [],
+  slice: 1,
   revision: 0,
   sub: 0,
 })
 
 /** The next changes, possibly none; null behind the last. */
 export function* nextChanges(changes: Changes): Step<NumberedChange[] | null> {
-  const { reader, rows } = changes
-  if (rows === null) return null
+  if (changes.named.length === 0) {
+    if (changes.rows === null) return null
+    changes.named = yield* nameChanges(changes, changes.rows)
+  }
+  return yield* loadChanges(changes, changes.named.splice(0, changes.slice))
+}
+
+function* nameChanges(changes: Changes, rows: RowRange): Step<NamedChange[]> {
+  const { reader, share } = changes
   const page = (yield* scanRows(reader.view, [{ ...rows, ...PAGE }]))[0]!
   changes.rows = page.next === null ? null : { ...rows, gte: page.next }
-  const found: (HistoryKey & { kind: 'put' | 'delete' })[] = []
+  const found: NamedChange[] = []
   for (const { key, value } of page.rows) {
     const at = parseHistoryKey(key)
     if (at === null) throw new CorruptRecordError(key, 'not a history row')
-    if (!changes.has(at.key)) continue
-    found.push({ ...at, kind: decodeHistory(reader.checksum, key, value).kind })
+    if (share.has(at.key)) found.push({ kind: decodeHistory(reader.checksum, key, value).kind, ...at })
   }
+  return found
+}
+
+function resize(changes: Changes, puts: number, rows: readonly (Uint8Array | null)[]): void {
+  const scale = Math.min(1, changes.share.part / FULL_PART)
+  const bytes = rows.reduce((sum, row) => sum + (row?.length ?? 0), 0)
+  const wanted = nextSlice(changes.slice, ((bytes / Math.max(1, puts)) * changes.slice) / scale)
+  changes.slice = Math.min(wanted, Math.ceil(VERSIONS_MAX * scale))
+}
+
+function* loadChanges(changes: Changes, found: readonly NamedChange[]): Step<NumberedChange[]> {
+  const { reader } = changes
   const puts = found.filter(({ kind }) => kind === 'put')
   const versions = yield* getRows(
     reader.view,
     puts.flatMap(({ key, revision }) => [currentKey(key), pastKey(key, revision)]),
   )
+  if (found.length > 0) resize(changes, puts.length, versions)
   let next = 0
   return found.map(at => {
     const kv = at.kind === 'put' ? putAt(reader, at, versions[next++]!, versions[next++]!) : deletionAt(at)

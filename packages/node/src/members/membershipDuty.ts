@@ -85,7 +85,7 @@ function waitsForRightHalf(turn: Turn, left: Group, { promote, remove }: ConfigC
 function votesOnMerge(state: NodeState, { merge }: MetaState, right: Group, id: ReplicaId): boolean {
   if (merge?.right !== right.id) return false
   const left = state.groups.get(merge.left)?.raft ?? null
-  // Anybody may vote there. Only the leader does not wait to find out: the left shard may have let it go without a word.
+  // Assume that everybody votes there, except this leader: the left shard may have removed it without telling it.
   if (left === null || left.lost || left.leader === NO_REPLICA) return id !== right.replica
   return isVoter(configAt(left, left.commit), id)
 }

@@ -15,6 +15,8 @@ interface Head {
   ahead: Promise<Page> | null
 }
 
+/** Changes that the caller encodes in one piece. */
+const MERGED_MAX = 16
 /** After a page with more than this, the next one is not read ahead. */
 const SMALL_PAGE_BYTES = 64 * 1024
 
@@ -38,10 +40,10 @@ export async function* changesOf(
 
 /** Shards in the same store share their history, so it is read once for all of them. */
 function headsOf(readers: readonly ShardReader[], since: Revision): Head[] {
-  const firsts = new Map<RunStep, ShardReader>()
-  for (const each of readers) if (!firsts.has(each.run)) firsts.set(each.run, each)
-  return [...firsts.values()].map(({ reader, run }) => {
-    const changes = openChanges(reader, since, key => isReadBy(run, readerOf(readers, key), key))
+  return [...new Set(readers.map(({ run }) => run))].map(run => {
+    const own = readers.filter(each => each.run === run)
+    const has = (key: Uint8Array): boolean => isReadBy(run, readerOf(readers, key), key)
+    const changes = openChanges(own[0]!.reader, since, { has, part: own.length / readers.length })
     return { changes, run, page: [], at: 0, ahead: null }
   })
 }
@@ -52,15 +54,15 @@ const isReadBy = (run: RunStep, nearest: ShardReader, key: Uint8Array): boolean 
 
 async function* merged(heads: readonly Head[]): AsyncGenerator<Page, void, undefined> {
   let last = { revision: 0, sub: -1 }
-  let page: NumberedChange[] = []
+  const page: NumberedChange[] = []
   for (let first = earliest(heads); first !== null; first = earliest(heads)) {
     const { revision, sub, kind, kv } = first.page[first.at++]!
     // Numbers count within a shard; those of a transaction over several must differ in the file.
     last = { revision, sub: revision === last.revision ? Math.max(sub, last.sub + 1) : sub }
     page.push({ revision, sub: last.sub, kind, kv })
-    if (first.at < first.page.length) continue
-    yield page
-    page = []
+    const isEmpty = first.at === first.page.length
+    if (isEmpty || page.length === MERGED_MAX) yield page.splice(0)
+    if (!isEmpty) continue
     await refill(first)
     readAhead(first)
   }

@@ -31,9 +31,12 @@ export class VersionOrder {
 
   /** One that is added twice comes out once. */
   async add(versions: readonly OldVersion[]): Promise<void> {
-    const writes: StoreWrite[] = versions.map(({ revision, sub, key, bytes }) => ({
+    const writes: StoreWrite[] = versions.map(({ revision, sub, key, bytes, isPast }) => ({
       key: new ByteWriter(64).u64(BigInt(revision)).u32(sub).raw(key).finish(),
-      value: new ByteWriter(4).u32(bytes).finish(),
+      value: new ByteWriter(8)
+        .u32(bytes)
+        .u8(isPast ? 1 : 0)
+        .finish(),
     }))
     await this.#engine.batch(writes, { sync: false })
   }
@@ -72,6 +75,7 @@ function* batchesOf(versions: readonly OldVersion[]): Generator<OldVersion[]> {
 
 function parse({ key, value }: StoreRow): OldVersion {
   const input = new ByteReader(key)
-  const bytes = new ByteReader(value).u32()
-  return { revision: Number(input.u64()), sub: input.u32(), key: key.subarray(12), bytes }
+  const facts = new ByteReader(value)
+  const [bytes, isPast] = [facts.u32(), facts.u8() === 1]
+  return { revision: Number(input.u64()), sub: input.u32(), key: key.subarray(12), bytes, isPast }
 }
