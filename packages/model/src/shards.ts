@@ -20,7 +20,7 @@ export interface ShardView {
   readonly leader: NodeId | 0n
   /** Where its replicas are, or are to be while they move; ascending. */
   readonly replicas: readonly NodeId[]
-  /** Of this node's replica; 0 where it has none. */
+  /** Of this node's replica, or else as the leader last reported it; 0: neither is known. */
   readonly logicalBytes: number
   readonly operation: ShardOperationView
 }

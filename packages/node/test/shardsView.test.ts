@@ -1,9 +1,11 @@
 import t from 'tap'
 import { groupId, nodeId, utf8, type KeyRange, type ShardsView } from '@kvorum/model'
+import { DEFAULT_BALANCE } from '@kvorum/node'
 import { encodeMetaCommand, type MetaCommand } from '@kvorum/placement'
 import { shardPlanOf, shardsViewOf } from '#src/shards/shardsView.js'
 import { statusOf } from '#src/status.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { put, reply } from './requests.js'
 
 const id = (node: number) => nodeId(BigInt(node))
 const HALVES: KeyRange[] = [
@@ -95,4 +97,16 @@ t.test('a move, a drain, and what the balancer would do about it', async t => {
   t.match(view(first).shards[0], { replicas: nodes, operation: { kind: 'move' } })
   cluster.until(() => view(first).shards[0]!.operation.kind === 'none', 60_000)
   t.equal(view(first).nodes[1]!.shards, 0)
+})
+
+t.test('a member without a replica shows the size that the leader has reported', async t => {
+  const balance = { ...DEFAULT_BALANCE, tellLoadsMs: 50 }
+  const cluster = new MiniCluster({ nodes: 5, replicas: 3, ranges: HALVES, oracle: true, balance })
+  cluster.until(() => [0, 1, 2].every(group => cluster.leaderOf(group) !== undefined))
+  reply(cluster.ask(cluster.nodes[0]!, put('a', 'value')))
+  cluster.run(500)
+  t.ok(cluster.nodes.some(({ state }) => !state.groups.has(groupId(1))))
+  const sizes = cluster.nodes.map(node => view(node).shards[0]!.logicalBytes)
+  t.ok(sizes[0]! > 0)
+  t.equal(new Set(sizes).size, 1)
 })

@@ -22,7 +22,8 @@ export function shardsViewOf(state: NodeState): ShardsView | null {
       epoch,
       leader: leaderToTell(state, group),
       replicas: placed?.nodes ?? voters,
-      logicalBytes: state.groups.get(group)?.machine.shard?.logicalBytes ?? 0,
+      logicalBytes:
+        state.groups.get(group)?.machine.shard?.logicalBytes ?? state.loads.told.get(group)?.bytes ?? 0,
       operation:
         split !== undefined
           ? { kind: 'split', at: split.at, right: split.right }
