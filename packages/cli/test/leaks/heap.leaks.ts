@@ -84,6 +84,20 @@ async function tidyUp({ db, raw }: Place): Promise<void> {
   await db.compact((await db.put('a', '')).revision, { physical: true })
 }
 
+/** Rows on their way to the store would look like a leak. A member sends a snapshot only when its store has all that it has applied. */
+async function untilStored({ db }: Place, { endpoints }: Cluster): Promise<void> {
+  await db.put('a', '')
+  for (const endpoint of endpoints) {
+    const raw = new RawClient({ endpoints: endpoint, auth: ROOT })
+    await raw.call('etcdserverpb.KV/Range', { key: Buffer.from('a') })
+    const stream = await raw.stream('etcdserverpb.Maintenance/Snapshot')
+    stream.send({})
+    stream.halfClose()
+    for await (const _ of stream);
+    await raw.close()
+  }
+}
+
 async function saveHeaps(cluster: Cluster, round: number): Promise<void> {
   await runFinalizers()
   for (const { pid } of cluster.nodes) process.kill(pid!, 'SIGUSR2')
@@ -116,6 +130,7 @@ t.test('members and a client remember nothing of finished work', { timeout: 900_
     await repeat(place, { planted, ...CLIENT_CHORES, ...HTTP_CHORES }, 4, round)
     await repeat(place, OPERATOR_CHORES, 1, round)
     await tidyUp(place)
+    await untilStored(place, cluster)
     await saveHeaps(cluster, round)
   }
   t.match(leaksOf(cluster, 'client').join('\n'), /^.*plantedLeak.*$/, 'the client has only the planted leak')
