@@ -418,17 +418,31 @@ t.test('a merge waits for a new member that votes in the left shard and lacks th
 
 const votersOf = (node: MiniNode, group: number): number => replica(node, group).raft!.config.voters.length
 
-t.test('during a merge, a removed member leaves the left shard first', async t => {
-  const { cluster, leader, other, third } = ledByFirst()
+function staysInRightShard(t: Test, { cluster, leader, other, third }: Led): void {
   cluster.nodesMayEnd = true
-  cluster.isLost = (parcel, to) => entriesTo(other.id, 1)(parcel, to) || entriesTo(third.id, 1)(parcel, to)
-  reply(cluster.ask(leader, merge(1, 2)))
   order(leader, { kind: 'removeMember', node: third.id, strict: false })
   cluster.run(1_000)
   t.equal(votersOf(leader, 3), 2)
   t.equal(votersOf(leader, 2), 3)
   cluster.isLost = () => false
   cluster.until(() => startsAt(other).length === 2 && votersOf(other, 1) === 2)
+}
+
+t.test('during a merge, a removed member leaves the left shard first', async t => {
+  const led = ledByFirst()
+  const { cluster, leader, other, third } = led
+  cluster.isLost = (parcel, to) => entriesTo(other.id, 1)(parcel, to) || entriesTo(third.id, 1)(parcel, to)
+  reply(cluster.ask(leader, merge(1, 2)))
+  staysInRightShard(t, led)
+})
+
+t.test('it also stays in the right shard while the left one has no leader', async t => {
+  const led = ledByFirst()
+  const { cluster, leader } = led
+  cluster.isLost = parcel => isOf(parcel, 1)
+  reply(cluster.ask(leader, merge(1, 2)))
+  cluster.until(() => cluster.leaderOf(1) === undefined)
+  staysInRightShard(t, led)
 })
 
 t.test('a merge waits until a member that has left the right shard has left the other too', async t => {
@@ -555,20 +569,3 @@ t.test('a follower keeps the entry that it has committed with a leader that has 
   cluster.run(5_000)
   t.equal(valuesAt(other), 'a=old')
 })
-
-t.test(
-  'during a merge, a removed member stays in the right shard while the left one has no leader',
-  async t => {
-    const { cluster, leader, other, third } = ledByFirst()
-    cluster.nodesMayEnd = true
-    cluster.isLost = parcel => isOf(parcel, 1)
-    reply(cluster.ask(leader, merge(1, 2)))
-    cluster.until(() => cluster.leaderOf(1) === undefined)
-    order(leader, { kind: 'removeMember', node: third.id, strict: false })
-    cluster.run(1_000)
-    t.equal(votersOf(leader, 3), 2)
-    t.equal(votersOf(leader, 2), 3)
-    cluster.isLost = () => false
-    cluster.until(() => startsAt(other).length === 2 && votersOf(other, 1) === 2)
-  },
-)
