@@ -88,10 +88,11 @@ export async function openShards(
 function checkWhole(ranges: readonly KeyRange[]): void {
   let at: Uint8Array | null = ALL_KEYS.start
   for (const { start, end } of ranges) {
-    if (at === null || compareBytes(start, at) !== 0) throw new HeldStateLost('a shard was split meanwhile')
+    if (at === null || compareBytes(start, at) !== 0)
+      throw new HeldStateLost('a shard was split or merged meanwhile')
     at = end
   }
-  if (at !== null) throw new HeldStateLost('a shard was split meanwhile')
+  if (at !== null) throw new HeldStateLost('a shard was split or merged meanwhile')
 }
 
 /** The versions that are named, of whichever shard, in their order. The readers are in the order of their keys. */

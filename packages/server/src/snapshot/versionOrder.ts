@@ -41,7 +41,7 @@ export class VersionOrder {
     await this.#engine.batch(writes, { sync: false })
   }
 
-  /** In batches that are worth a request to each shard, and whose values fit in memory. */
+  /** In batches that are worth a request to each shard, limited by the sizes that the versions had when they were named. */
   async *sorted(): AsyncGenerator<OldVersion[], void, undefined> {
     let gte: Uint8Array = Buffer.alloc(0)
     const scan = { lt: Buffer.alloc(16, 0xff), reverse: false, values: true, rowsMax: BATCH_VERSIONS_MAX }

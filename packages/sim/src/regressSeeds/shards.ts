@@ -536,7 +536,6 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     seed: 97,
     profile: 'shiftChanges',
     draw: 14,
-    found:
-      'a member with an old map took a shard that was merged and split again for unchanged, and purged its log',
+    found: 'a merge and a split gave a shard its old keys back, so a member with an old map purged its log',
   },
 ]
