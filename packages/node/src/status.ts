@@ -5,7 +5,15 @@ import { highestLevelOf } from './members/levels.js'
 import { isUnchecked } from './state/checking.js'
 import { headerTerm, toldOfOnlyShard } from './state/headers.js'
 import { isLagging, lagsAfterMove } from './state/lag.js'
-import { isArriving, isLearnerMember, leaderNode, leads, metaLeader, metaOf } from './state/membership.js'
+import {
+  isAnnounced,
+  isArriving,
+  isLearnerMember,
+  leaderNode,
+  leads,
+  metaLeader,
+  metaOf,
+} from './state/membership.js'
 import type { Group, NodeState } from './state/state.js'
 import { diskRoomLeft } from './store/diskRoom.js'
 import { isUnfilled } from './store/repairs.js'
@@ -136,6 +144,9 @@ function problemsOf(state: NodeState): string[] {
     else if (isUnchecked(group)) problems.push(`group ${id} has not passed the data check yet`)
     else if (isBehind(group, raft)) problems.push(`group ${id} is behind in applying its log`)
   }
+  // Announcing needs a leader, so any other problem is the more useful one to report.
+  if (problems.length === 0 && !isAnnounced(state))
+    problems.push('not in the member list with its name and client URLs')
   return problems
 }
 

@@ -62,6 +62,16 @@ t.test('after a restart, Status has the revision of the shards that the member h
 
 const problemsAt = ({ state }: MiniNode): readonly string[] => statusOf(state, () => 0).problems
 
+t.test('a new member is ready only when it is listed with its name and version', async t => {
+  for (const nodes of [1, 3]) {
+    const cluster = new MiniCluster({ nodes })
+    const [node] = cluster.nodes as [MiniNode]
+    cluster.until(() => problemsAt(node).length === 0)
+    t.match(metaOf(node.state)!.nodes[0], { name: node.options.name, serverVersion: '3.6.14' })
+    if (nodes === 1) t.equal(statusOf(node.state, () => 0).clusterVersion, '3.6.0')
+  }
+})
+
 t.test('members stay ready while a replica moves from one to the other', async t => {
   const cluster = threeShards({ nodes: 4, replicas: 3 })
   cluster.ask(cluster.nodes[0]!, put('a', 'v'))

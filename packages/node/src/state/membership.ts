@@ -29,6 +29,11 @@ export const leads = (group: Group): boolean => group.raft?.role === 'leader'
 export const metaOf = (state: NodeState): MetaState | null =>
   state.groups.get(META_GROUP)?.machine.meta ?? null
 
+/** Whether the meta group has this member's name, URLs and version, which it announces at its first start. */
+export const isAnnounced = (state: NodeState): boolean =>
+  metaOf(state)?.nodes.some(({ id, serverVersion }) => id === state.options.self && serverVersion !== '') ===
+  true
+
 /** Whether the shard was merged into another one, as far as this node has applied the meta group. */
 export function isAbsorbed(state: NodeState, id: Group['id']): boolean {
   const meta = metaOf(state)
