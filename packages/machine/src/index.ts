@@ -23,7 +23,7 @@ export {
   overlaySnapshot,
   type OverlaySnapshot,
 } from './rows/overlay.js'
-export { GROUP_ROW_KINDS, leaseKey, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
+export { GROUP_ROW_KINDS, groupKey, leaseKey, ROW_TABLES, TABLES, userKeyOf } from './rows/rowKeys.js'
 export { nextSlice } from './rows/slices.js'
 export { sortInSteps } from './rows/sortInSteps.js'
 export { stopRows } from './rows/stopRows.js'
@@ -109,7 +109,12 @@ export {
   workTransactionAtOnce,
 } from './apply/transactionEntry.js'
 
-export { compactPhysically, hasPhysicalCompaction, reclaimable } from './replica/compaction.js'
+export {
+  compactPhysically,
+  hasPhysicalCompaction,
+  hasRowsToRemove,
+  reclaimable,
+} from './replica/compaction.js'
 export { expectNoRows } from './replica/leftovers.js'
 export { loadMachine } from './replica/load.js'
 export {

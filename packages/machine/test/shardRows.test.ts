@@ -39,7 +39,10 @@ function pagesOf(size: Pick<StoreScan, 'rowsMax' | 'bytesMax'>): string[][] {
   const scan = { ...tableRows(TABLES.history), reverse: false, values: true, ...size }
   const pages: string[][] = []
   for (let gte: Uint8Array | null = scan.gte; gte !== null;) {
-    const read: ShardRowsRead = drive(shard, readShardRows(reader, { gets: [], scans: [{ ...scan, gte }] }))
+    const read: Pick<ShardRowsRead, 'pages'> = drive(
+      shard,
+      readShardRows(reader, { gets: [], scans: [{ ...scan, gte }] }),
+    )
     pages.push(read.pages[0]!.rows.map(({ key }) => fromUtf8(userKeyOf(key)!)))
     gte = read.pages[0]!.next
   }

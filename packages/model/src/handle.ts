@@ -73,7 +73,7 @@ export interface HeldState {
   close(): void
 }
 
-/** Nothing pins a shard that is elsewhere: what is read of it is what was held, or nothing. */
+/** A shard that is elsewhere can change at any time: what is read of it is what was held, or nothing. */
 export interface HeldShard {
   readonly group: GroupId
   readonly range: KeyRange

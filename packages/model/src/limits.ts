@@ -318,6 +318,8 @@ export const LIMITS = {
   unfilledMs: 30_000,
   /** Snapshot files of clients at a time: each takes the room of the data on disk until it has been fetched. */
   snapshotsMax: 2,
+  /** A leader keeps compacted rows for so long after another member last read them. Without a limit, a member that died would keep them forever. */
+  keptHistoryMs: 20_000,
 
   /** Watch responses waiting for one slow client before its watches pause... */
   watchQueueBytesMax: 16 * MiB,

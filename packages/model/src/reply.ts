@@ -86,7 +86,7 @@ export type Reply =
 
 /** Rows of a shard that were asked for from elsewhere, in the order of the need. */
 export interface ShardRowsRead {
-  /** What the shard has compacted by then: rows of before may be gone. */
+  /** Rows from before this revision may be gone. It is below the compact revision while the leader keeps rows for the reader. */
   readonly compactRevision: Revision
   readonly values: readonly (Uint8Array | null)[]
   readonly pages: readonly {

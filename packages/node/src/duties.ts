@@ -17,6 +17,7 @@ import { sayZone } from './members/zone.js'
 import { beginWaitingInstalls } from './replicas/installQueue.js'
 import { tendLag } from './replicas/lagging.js'
 import { openMissing } from './replicas/missingReplicas.js'
+import { tendKeptHistory } from './reads/keptHistory.js'
 import { tendReplicas } from './replicas/replicas.js'
 import { confirmRightHalves } from './replicas/rightHalves.js'
 import { driveInstall } from './replicas/snapshotInstall.js'
@@ -83,6 +84,7 @@ export function doDuties(turn: Turn): void {
     losePatienceWithOracle(turn, group)
     driveFollows(turn, group)
     driveShardCompaction(turn, group)
+    tendKeptHistory(turn, group)
     driveSwitch(turn, group)
     if (group.oracle !== null && group.oracle.waiting.length > 0) turn.touched.add(group)
     if (group.applying.lacksRightSince !== null) turn.touched.add(group)

@@ -11,51 +11,15 @@ import {
   type ClientResult,
   type HeldShard,
 } from '@kvorum/model'
-import { createOverlay, createReader, hashKv, loadMachine, overlaySnapshot, type Step } from '@kvorum/machine'
-import { encodeMetaCommand, rangesBetween } from '@kvorum/placement'
+import { createOverlay, createReader, hashKv, loadMachine, overlaySnapshot } from '@kvorum/machine'
+import { encodeMetaCommand } from '@kvorum/placement'
 import t from 'tap'
 import { heldShard } from '#src/driver/heldShards.js'
-import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { five, held, run } from './heldCluster.js'
+import type { MiniNode } from './miniCluster.js'
 import { put, reply } from './requests.js'
 
 /** The state of all shards at one revision, held by nodes that have replicas of some of them. */
-
-/** Two shards, on 1 2 3 and on 1 4 5. */
-function five(): MiniCluster {
-  const cluster = new MiniCluster({
-    nodes: 5,
-    ranges: rangesBetween([utf8('m')]),
-    replicas: 3,
-    oracle: true,
-  })
-  cluster.until(() => [0, 1, 2].every(each => cluster.leaderOf(each) !== undefined))
-  for (let round = 0; round < 3; round++)
-    for (const [at, key] of ['a', 'z', 'm', 'b'].entries())
-      cluster.ask(cluster.nodes[at]!, put(key, `${round}`))
-  return cluster
-}
-
-function held(cluster: MiniCluster, node: MiniNode): { revision: number; shards: HeldShard[] | null } {
-  const before = node.held.length
-  node.put({ kind: 'holdState', id: 1 })
-  cluster.until(() => node.held.length > before)
-  const { view, revision, shards } = node.held.at(-1)!
-  if (view === null || revision === null) throw new Error('nothing is held')
-  const parts = shards?.map(shard =>
-    heldShard(
-      shard,
-      need => Promise.resolve(node.fetchNow(need)),
-      request => Promise.resolve(cluster.ask(node, request)),
-    ),
-  )
-  return { revision, shards: parts ?? null }
-}
-
-async function run<Value>(shard: HeldShard, step: Step<Value>): Promise<Value> {
-  let state = step.next()
-  while (state.done !== true) state = step.next(await shard.fetch(state.value))
-  return state.value
-}
 
 async function hashOf(revision: number, shards: readonly HeldShard[]): Promise<number> {
   let hash = 0
@@ -133,24 +97,27 @@ t.test('a replica that a move has left behind is not hashed', async t => {
   t.equal(result.ok ? 'hashed' : result.error.code, 'unhealthy')
 })
 
-t.test('what is compacted while it is read elsewhere is lost, and so is a shard that is cut', async t => {
-  const cluster = five()
-  const node = cluster.nodes[3]!
-  const { revision, shards } = held(cluster, node)
-  const away = shards!.find(({ here }) => !here)!
-  const machine = loadMachine({ ...away, checksum: (bytes, seed) => crc32(bytes, seed) })
-  t.ok(await run(away, machine))
-  cluster.ask(node, { kind: 'compact', revision, physical: false })
-  const again = loadMachine({ ...away, checksum: (bytes, seed) => crc32(bytes, seed) })
-  await t.rejects(run(away, again), HeldStateLost)
-  const wider = { ...away, index: 0, here: false, range: { start: away.range.start, end: null } }
-  const cut = heldShard(
-    wider,
-    need => away.fetch(need),
-    request => Promise.resolve(cluster.ask(node, request)),
-  )
-  await t.rejects(cut.fetch({ gets: [utf8('x')], scans: [] }), HeldStateLost)
-})
+t.test(
+  'what is compacted physically while it is read elsewhere is lost, and so is a shard that is cut',
+  async t => {
+    const cluster = five()
+    const node = cluster.nodes[3]!
+    const { revision, shards } = held(cluster, node)
+    const away = shards!.find(({ here }) => !here)!
+    const machine = loadMachine({ ...away, checksum: (bytes, seed) => crc32(bytes, seed) })
+    t.ok(await run(away, machine))
+    t.ok(cluster.ask(node, { kind: 'compact', revision, physical: true }).ok)
+    const again = loadMachine({ ...away, checksum: (bytes, seed) => crc32(bytes, seed) })
+    await t.rejects(run(away, again), HeldStateLost)
+    const wider = { ...away, index: 0, here: false, range: { start: away.range.start, end: null } }
+    const cut = heldShard(
+      wider,
+      need => away.fetch(need),
+      request => Promise.resolve(cluster.ask(node, request)),
+    )
+    await t.rejects(cut.fetch({ gets: [utf8('x')], scans: [] }), HeldStateLost)
+  },
+)
 
 const ROWS = Array.from({ length: 128 }, (_, at) => Buffer.from(`${at}`))
 

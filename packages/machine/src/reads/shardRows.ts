@@ -18,14 +18,16 @@ const LOOKED_MAX = 8
 const LOOKED_IN_VAIN_MAX = 64
 
 /** Rows of the reader's shard for somebody who is elsewhere. Other shards' rows lie between them, and are left out. */
-export function* readShardRows(reader: Reader, { gets, scans }: StoreNeed): Step<ShardRowsRead> {
+export function* readShardRows(
+  reader: Reader,
+  { gets, scans }: StoreNeed,
+): Step<Pick<ShardRowsRead, 'values' | 'pages'>> {
   const bounded = scans.map(boundedScan)
   const values = yield* getRows(reader.view, gets)
   const first = bounded.length === 0 ? [] : yield* scanRows(reader.view, bounded)
   const pages: MergedPage[] = []
   for (const [at, page] of first.entries()) pages.push(yield* pageOf(reader, bounded[at]!, page))
   return {
-    compactRevision: reader.compactRevision,
     values: values.map((value, at) => (isRowOf(reader, gets[at]!) ? value : null)),
     pages,
   }

@@ -27,9 +27,17 @@ import { historyByShard, historyPageRows, type HistoryRow } from './sharedHistor
  *
  * What is over is counted, each version once: the total decides how much of the quota is free again. Deletions at R
  * count with R although their rows stay: whoever deletes everything at once has room again, without a further write.
+ *
+ * `upTo`: an earlier compact revision of the shard, to be taken as R while somebody still reads what came after it.
  */
-export function* compactPhysically(machines: readonly Machine[], overlay: Overlay): Step<Machine[]> {
-  const begun = machines.filter(beginPage).map(machine => ({ machine, from: machine.purge.cursor }))
+export function* compactPhysically(
+  machines: readonly Machine[],
+  overlay: Overlay,
+  upTo: (machine: Machine) => Revision = machine => machine.compactRevision,
+): Step<Machine[]> {
+  const begun = machines
+    .filter(machine => beginPage(machine, upTo(machine)))
+    .map(machine => ({ machine, from: machine.purge.cursor }))
   if (begun.length === 0) return []
   const { view } = createReader(begun[0]!.machine, overlaySnapshot(overlay))
   const gte = begun.map(({ from }) => from).reduce(lesser)
@@ -116,15 +124,18 @@ export function reclaimable(machine: Machine): { revision: Revision; bytes: numb
 }
 
 export const hasPhysicalCompaction = (machine: Machine): boolean =>
-  machine.purge.cursor.length > 0 || machine.purge.target < machine.compactRevision
+  hasRowsToRemove(machine, machine.compactRevision)
+
+export const hasRowsToRemove = ({ purge }: Machine, upTo: Revision): boolean =>
+  purge.cursor.length > 0 || purge.target < upTo
 
 /** An empty cursor: all of the target is done. A newer target also takes what had to stay at the old one. */
-function beginPage(machine: Machine): boolean {
-  if (!hasPhysicalCompaction(machine)) return false
+function beginPage(machine: Machine, upTo: Revision): boolean {
+  if (!hasRowsToRemove(machine, upTo)) return false
   const { target, cursor } = machine.purge
-  if (target >= machine.compactRevision) return true
+  if (target >= upTo) return true
   const stayed = historyStart(target)
   const from = cursor.length > 0 && compareBytes(cursor, stayed) < 0 ? cursor : stayed
-  machine.purge = { ...machine.purge, target: machine.compactRevision, cursor: from }
+  machine.purge = { ...machine.purge, target: upTo, cursor: from }
   return true
 }

@@ -1,6 +1,7 @@
 import {
   decodeReply,
   HeldStateLost,
+  LIMITS,
   type ClientRequest,
   type ClientResult,
   type HeldShard,
@@ -12,7 +13,7 @@ import {
   type StorePage,
   type StoreScan,
 } from '@kvorum/model'
-import { nextSlice } from '@kvorum/machine'
+import { groupKey, nextSlice } from '@kvorum/machine'
 import type { PlacedPart } from '../state/types.js'
 
 /**
@@ -37,6 +38,25 @@ export function heldShard(
   }
   const pace: Pace = { gets: FIRST_GETS }
   return { group, range, here, fetch: need => fetchElsewhere(ask, need, pace) }
+}
+
+/** Tells the leaders that their shards are still being read, even while others have their turn. Returns what ends that. */
+export function keepReading(
+  parts: readonly PlacedPart[],
+  request: (request: ClientRequest) => Promise<ClientResult>,
+): () => void {
+  const timer = setInterval(() => {
+    for (const { group, range, index, here } of parts)
+      if (!here)
+        void request({
+          kind: 'rows',
+          group,
+          range,
+          index,
+          need: { gets: [groupKey(group, 'meta')], scans: [] },
+        })
+  }, LIMITS.keptHistoryMs / 4).unref()
+  return () => clearInterval(timer)
 }
 
 function whyUnread(result: ClientResult): string {

@@ -36,7 +36,7 @@ import type { Input, NodeInitial, NodeOptions, Orders, Parcel, TurnInput } from 
 import { statusOf } from '../status.js'
 import { needsTurn } from '../quiet.js'
 import { firstTurn, turn } from '../turn.js'
-import { heldShard } from './heldShards.js'
+import { heldShard, keepReading } from './heldShards.js'
 import { Inbox } from './inbox.js'
 import { answersOf, joinFetches } from './jointFetch.js'
 import type { ClockPort, LogPort, NodeLogger, StorePort, TransportPort } from './ports.js'
@@ -456,13 +456,16 @@ export class NodeRuntime implements KvNode {
       if (closed) throw new Error('the view has been closed')
       return this.#views.fetch(need, view)
     }
-    const parts = shards?.map(shard => heldShard(shard, fetch, request => this.request(request)))
+    const request = (asked: ClientRequest): Promise<ClientResult> => this.request(asked)
+    const parts = shards?.map(shard => heldShard(shard, fetch, request))
+    const stopReading = shards === null ? null : keepReading(shards, request)
     resolve?.({
       revision,
       ...(parts === undefined ? {} : { shards: parts }),
       fetch,
       close: () => {
         closed = true
+        stopReading?.()
         this.#views.close(view)
       },
     })

@@ -1,12 +1,14 @@
 import {
   compactPhysically,
   hasPhysicalCompaction,
+  hasRowsToRemove,
   overlayBytes,
   reclaimable,
   type Machine,
 } from '@kvorum/machine'
 import { encodeReply } from '@kvorum/model'
 import { answerCall, type Call } from '../calls/calls.js'
+import { removableUpTo, type KeptHistory } from '../reads/keptHistory.js'
 import { hasState } from '../state/groupMachine.js'
 import { termOf } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
@@ -28,18 +30,23 @@ export const createCompactionPass = (): CompactionPass => ({ busy: false, groups
 export interface Compacting {
   /** Clients that asked to be answered when it is really gone. */
   waiting: { readonly call: Call; readonly revision: number }[]
+  kept: readonly KeptHistory[]
 }
 
-export const createCompacting = (): Compacting => ({ waiting: [] })
+export const createCompacting = (): Compacting => ({ waiting: [], kept: [] })
 
 /** When the group is settled. */
 export function noticeCompaction(turn: Turn, group: Group): void {
   const shard = usableShard(group)
   if (shard === null) return
-  if (hasPhysicalCompaction(shard)) turn.state.compactionPass.groups.add(group)
   // Whoever waits for the rows to be gone waits for the room as well.
-  else if (reclaimable(shard) === null) answerWaiting(turn, group)
+  if (!hasPhysicalCompaction(shard)) {
+    if (reclaimable(shard) === null) answerWaiting(turn, group)
+  } else if (canRemove(group, shard)) turn.state.compactionPass.groups.add(group)
 }
+
+const canRemove = (group: Group, shard: Machine): boolean =>
+  hasRowsToRemove(shard, removableUpTo(group, shard))
 
 const usableShard = (group: Group): Machine | null => (hasState(group) ? group.machine.shard : null)
 
@@ -56,7 +63,7 @@ export function driveCompactionPass(turn: Turn): void {
     group: ids[0]!,
     groups: ids,
     view: null,
-    step: compactPhysically([...groups.keys()], overlay),
+    step: compactPhysically([...groups.keys()], overlay, shard => removableUpTo(groups.get(shard)!, shard)),
     done: (later, written) => {
       pass.busy = false
       for (const shard of written) pageRemoved(later, groups.get(shard)!, shard)
@@ -70,12 +77,12 @@ export function driveCompactionPass(turn: Turn): void {
   })
 }
 
-/** Those that are done, damaged or gone leave the pass. */
+/** Those that are done, put off, damaged or gone leave the pass. */
 function stillCompacting({ compactionPass: pass, groups }: NodeState): Map<Machine, Group> {
   const found = new Map<Machine, Group>()
   for (const group of pass.groups) {
     const shard = groups.get(group.id) === group ? usableShard(group) : null
-    if (shard !== null && hasPhysicalCompaction(shard)) found.set(shard, group)
+    if (shard !== null && canRemove(group, shard)) found.set(shard, group)
     else pass.groups.delete(group)
   }
   return found
