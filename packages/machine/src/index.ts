@@ -113,8 +113,10 @@ export {
   compactPhysically,
   hasPhysicalCompaction,
   hasRowsToRemove,
+  isAllCounted,
   reclaimable,
 } from './replica/compaction.js'
+export { countAhead } from './replica/countAhead.js'
 export { expectNoRows } from './replica/leftovers.js'
 export { loadMachine } from './replica/load.js'
 export {

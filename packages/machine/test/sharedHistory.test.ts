@@ -18,11 +18,14 @@ import {
   beginWalk,
   clearScans,
   compactPhysically,
+  countAhead,
   createOverlay,
   hasPhysicalCompaction,
   inSnapshot,
+  isAllCounted,
   isWalked,
   loadMachine,
+  reclaimable,
   runStep,
   snapshotScans,
   walkOn,
@@ -134,6 +137,37 @@ t.test('shards that are compacted together end as they would alone, wherever eac
     for (const shard of alone.all) purge(shard)
     while (together.machines.some(hasPhysicalCompaction)) together.pageTogether()
     t.equal(together.dump().join('\n'), alone.dump().join('\n'), `seed ${seed}`)
+  }
+})
+
+t.test('shards that count ahead and remove late free what the others do, and end the same', async t => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const random = createRandom(seed)
+    const worlds = [new Shards(), new Shards()] as const
+    const [prompt, late] = worlds
+    const first = late.all[0]!
+    for (let round = 0; round < 8; round++) {
+      changeSome(worlds, random, 1_000)
+      const upTo = new Map(late.machines.map(({ group, compactRevision }) => [group, compactRevision]))
+      const removePage = (): unknown =>
+        drive(
+          first,
+          compactPhysically(late.machines, first.overlay, ({ group }) => upTo.get(group)!),
+        )
+      const countPage = (): unknown => drive(first, countAhead(late.machines, first.overlay))
+      for (const shard of prompt.all.keys()) {
+        const revision = prompt.revision - random.below(400)
+        if (random.chance(0.7)) for (const world of worlds) world.compact(shard, revision)
+        random.pick([removePage, countPage])()
+      }
+      if (random.chance(0.5)) late.restart()
+      while (!late.machines.every(each => each.compactRevision === 0 || isAllCounted(each))) countPage()
+      for (const shard of prompt.all) purge(shard)
+      t.strictSame(late.machines.map(reclaimable), prompt.machines.map(reclaimable), `seed ${seed}`)
+      t.ok(late.machines.every(({ group, purge }) => purge.target <= upTo.get(group)!))
+    }
+    while (late.machines.some(hasPhysicalCompaction)) late.pageTogether()
+    t.equal(late.dump().join('\n'), prompt.dump().join('\n'), `seed ${seed}`)
   }
 })
 

@@ -118,14 +118,6 @@ t.test('a reader that is busy with other shards keeps this one by reminding its 
 
 const URGENT: Readonly<Record<string, (cluster: MiniCluster) => boolean>> = {
   'a physical compaction': cluster => compact(cluster, true).ok,
-  'a split': cluster => {
-    const command = encodeMetaCommand({ kind: 'splitShard', at: utf8('b'), group: null })
-    cluster.ask(asker(cluster), { kind: 'meta', command })
-    cluster.run(2_000)
-    return asker(cluster).state.shards.shards.length === 3
-  },
-  'a store that has filled half of its quota': cluster =>
-    cluster.ask(asker(cluster), put('c', 'v'.repeat(60_000))).ok,
   'a disk that is nearly full': cluster => {
     const leader = cluster.leaderOf(1)!
     leader.disk = 'low'
@@ -137,7 +129,7 @@ const URGENT: Readonly<Record<string, (cluster: MiniCluster) => boolean>> = {
 
 for (const [name, happen] of Object.entries(URGENT))
   t.test(`${name} does not wait for a reader`, async t => {
-    const cluster = five({ maintenance: { quotaBytes: 100_000 } })
+    const cluster = five()
     const hash = await beginReading(cluster)
     compact(cluster)
     t.ok(isKept(cluster))
@@ -146,6 +138,44 @@ for (const [name, happen] of Object.entries(URGENT))
     t.notOk(isKept(cluster))
     await t.rejects(hash(), HeldStateLost)
   })
+
+/** What each replica of each shard counts against the quota. */
+const bytesCounted = ({ nodes }: MiniCluster): unknown[] =>
+  nodes.map(({ state }) => [...state.groups.values()].map(({ machine }) => machine.shard?.logicalBytes))
+
+t.test('kept rows do not count against the quota on any replica', async t => {
+  const clusters = [0, 1].map(() => five({ maintenance: { quotaBytes: 100_000 } }))
+  const [read, unread] = clusters as [MiniCluster, MiniCluster]
+  const hash = await beginReading(read)
+  const before = await hash()
+  for (let round = 0; round < 8; round++) {
+    for (const cluster of clusters) {
+      t.ok(cluster.ask(asker(cluster), put('a', 'v'.repeat(30_000))).ok)
+      compact(cluster)
+    }
+    t.strictSame(bytesCounted(read), bytesCounted(unread))
+  }
+  t.strictSame(await hash(), before)
+  read.run(LIMITS.keptHistoryMs + 1_000)
+  t.notOk(isKept(read))
+  for (const cluster of clusters) compact(cluster)
+  t.strictSame(bytesCounted(read), bytesCounted(unread), 'nor are they counted again when they go')
+})
+
+t.test('a split does not wait for a reader, and both halves lose the kept rows', async t => {
+  const cluster = five()
+  const hash = await beginReading(cluster)
+  compact(cluster)
+  t.ok(isKept(cluster))
+  const command = encodeMetaCommand({ kind: 'splitShard', at: utf8('b'), group: null })
+  cluster.ask(asker(cluster), { kind: 'meta', command })
+  cluster.run(2_000)
+  t.equal(asker(cluster).state.shards.shards.length, 3)
+  await t.rejects(hash(), /split or merged/)
+  cluster.run(LIMITS.keptHistoryMs)
+  const shards = cluster.nodes.flatMap(({ state }) => [...state.groups.values()])
+  t.notOk(shards.some(({ machine: { shard } }) => shard !== null && hasPhysicalCompaction(shard)))
+})
 
 t.test('a new leader has removed the rows, and says so', async t => {
   const cluster = five()

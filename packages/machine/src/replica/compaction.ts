@@ -2,7 +2,7 @@ import { compareBytes, EMPTY, LIMITS, type Revision } from '@kvorum/model'
 import { createReader } from '../reads/reader.js'
 import { CorruptRecordError } from '../rows/corrupt.js'
 import { type Overlay, overlayPut, overlaySnapshot } from '../rows/overlay.js'
-import { decodeHistory } from '../rows/record.js'
+import { decodeHistory, type HistoryRecord } from '../rows/record.js'
 import { historyStart, parseHistoryKey, pastKey } from '../rows/rowKeys.js'
 import type { Step } from '../rows/step.js'
 import { scanRows } from '../rows/view.js'
@@ -52,7 +52,7 @@ export function* compactPhysically(
   return shards.filter(machine => removePage(machine, overlay, rows.get(machine) ?? [], page.next ?? lt))
 }
 
-const lesser = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) <= 0 ? a : b)
+export const lesser = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) <= 0 ? a : b)
 
 /** `rows`: all that the shard has on a page which ends at `pageEnd`. False: nothing was written. */
 function removePage(
@@ -82,7 +82,8 @@ function removePage(
 /** Returns the bytes that it frees, unless they have been counted. */
 function removeChange(machine: Machine, overlay: Overlay, { row, at }: HistoryRow): number {
   const { target, counted } = machine.purge
-  const { kind, prev, prevBytes } = decodeHistory(machine.checksum, row.key, row.value)
+  const change = decodeHistory(machine.checksum, row.key, row.value)
+  const { kind, prev } = change
   const removeVersion = (revision: Revision): void => {
     overlayPut(overlay, { key: pastKey(at.key, revision), value: null })
     machine.counts.compactedVersions++
@@ -92,9 +93,12 @@ function removeChange(machine: Machine, overlay: Overlay, { row, at }: HistoryRo
     if (kind === 'delete') removeVersion(at.revision)
     overlayPut(overlay, { key: row.key, value: null })
   }
-  if (compareBytes(row.key, counted) < 0) return 0
-  return prevBytes + (kind === 'delete' ? versionCharge(at.key.length, 0) : 0)
+  return compareBytes(row.key, counted) < 0 ? 0 : freedBy(change, at.key)
 }
+
+/** The bytes that a change of the key frees once it is compacted. */
+export const freedBy = ({ kind, prevBytes }: HistoryRecord, key: Uint8Array): number =>
+  prevBytes + (kind === 'delete' ? versionCharge(key.length, 0) : 0)
 
 /** What `freed` comes to when all that is compacted has been removed. Removes nothing; for a shard with all keys. */
 export function* freedAtLast({ checksum, compactRevision, purge }: Machine): Step<number> {
@@ -107,8 +111,7 @@ export function* freedAtLast({ checksum, compactRevision, purge }: Machine): Ste
     for (const { key, value } of rows) {
       const at = parseHistoryKey(key)
       if (at === null) throw new CorruptRecordError(key, 'not a history row')
-      const { kind, prevBytes } = decodeHistory(checksum, key, value)
-      freed += prevBytes + (kind === 'delete' ? versionCharge(at.key.length, 0) : 0)
+      freed += freedBy(decodeHistory(checksum, key, value), at.key)
     }
     if (!more) break
     gte = Buffer.concat([rows.at(-1)!.key, Buffer.of(0)])
@@ -118,10 +121,13 @@ export function* freedAtLast({ checksum, compactRevision, purge }: Machine): Ste
 
 /** What the group has to be told once all replicas could know it: the freed bytes of a finished compaction. */
 export function reclaimable(machine: Machine): { revision: Revision; bytes: number } | null {
-  const { target, freed } = machine.purge
-  if (hasPhysicalCompaction(machine) || target <= machine.reclaimed) return null
-  return { revision: target, bytes: freed }
+  const { compactRevision, reclaimed, purge } = machine
+  if (compactRevision <= reclaimed || (hasPhysicalCompaction(machine) && !isAllCounted(machine))) return null
+  return { revision: compactRevision, bytes: purge.freed }
 }
+
+export const isAllCounted = ({ compactRevision, purge }: Machine): boolean =>
+  compareBytes(purge.counted, historyStart(compactRevision + 1)) >= 0
 
 export const hasPhysicalCompaction = (machine: Machine): boolean =>
   hasRowsToRemove(machine, machine.compactRevision)

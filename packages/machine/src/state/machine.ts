@@ -35,7 +35,7 @@ export interface Purge {
   readonly cursor: Uint8Array
   /** What history rows before it replaced has been added to `freed`. */
   readonly counted: Uint8Array
-  /** Charges of all that was ever removed. At the end of a compaction the same on every replica. */
+  /** Charges of all that was ever removed, or counted ahead of that. At the end of a compaction the same on every replica. */
   readonly freed: number
 }
 

@@ -1,13 +1,11 @@
 import { groupKey, type Machine } from '@kvorum/machine'
 import { equalBytes, LIMITS, type ClientRequest, type Index, type Millis, type Revision } from '@kvorum/model'
-import { metaOf } from '../state/membership.js'
-import { bytesHeld } from '../state/shardQuota.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 
 /**
  * Another member that makes a backup or a hash reads this shard page by page (shardRows.ts), and would have to start again
  * if a compaction removed rows meanwhile. So the leader removes only what was compacted before its oldest reader began.
- * Clients see the compaction at once.
+ * Clients see the compaction at once, and the quota gets its room back.
  */
 export interface KeptHistory {
   readonly shard: Machine
@@ -19,9 +17,6 @@ export interface KeptHistory {
 }
 
 type RowsRequest = Extract<ClientRequest, { kind: 'rows' }>
-
-/** Kept rows count against the quota. Above this share of it they are given up, long before writes would be refused. */
-const QUOTA_SHARE = 0.5
 
 /** Notes a request for rows. Returns the revision from which the reader finds all history. */
 export function keepHistory(turn: Turn, group: Group, shard: Machine, request: RowsRequest): Revision {
@@ -63,18 +58,6 @@ export function tendKeptHistory(turn: Turn, group: Group): void {
   if (group.compacting.kept.length < kept.length) turn.touched.add(group)
 }
 
-function isRemovalUrgent(state: NodeState, group: Group): boolean {
-  return group.compacting.waiting.length > 0 || isChangingRange(state, group) || isShortOfSpace(state, group)
-}
-
-/** Splits and merges wait until a compaction is complete. */
-function isChangingRange(state: NodeState, { id }: Group): boolean {
-  const { operations = [], merge = null } = metaOf(state) ?? {}
-  return merge?.left === id || merge?.right === id || operations.some(({ group }) => group === id)
-}
-
-function isShortOfSpace(state: NodeState, { machine }: Group): boolean {
-  if (state.diskRoom.room !== 'enough' || machine.shard?.guard.noSpace === true) return true
-  const { quotaBytes } = state.options.maintenance
-  return quotaBytes > 0 && bytesHeld(state) > QUOTA_SHARE * quotaBytes
-}
+/** A client waits for a physical compaction, or space is short. */
+const isRemovalUrgent = ({ diskRoom }: NodeState, { compacting, machine }: Group): boolean =>
+  compacting.waiting.length > 0 || diskRoom.room !== 'enough' || machine.shard?.guard.noSpace === true

@@ -1,10 +1,14 @@
 import {
   compactPhysically,
+  countAhead,
   hasPhysicalCompaction,
   hasRowsToRemove,
+  isAllCounted,
   overlayBytes,
   reclaimable,
   type Machine,
+  type Overlay,
+  type Step,
 } from '@kvorum/machine'
 import { encodeReply } from '@kvorum/model'
 import { answerCall, type Call } from '../calls/calls.js'
@@ -42,11 +46,15 @@ export function noticeCompaction(turn: Turn, group: Group): void {
   // Whoever waits for the rows to be gone waits for the room as well.
   if (!hasPhysicalCompaction(shard)) {
     if (reclaimable(shard) === null) answerWaiting(turn, group)
-  } else if (canRemove(group, shard)) turn.state.compactionPass.groups.add(group)
+  } else if (hasWork(group, shard)) turn.state.compactionPass.groups.add(group)
 }
 
-const canRemove = (group: Group, shard: Machine): boolean =>
-  hasRowsToRemove(shard, removableUpTo(group, shard))
+const hasWork = (group: Group, shard: Machine): boolean =>
+  hasRowsToRemove(shard, removableUpTo(group, shard)) || mustCountAhead(group, shard)
+
+/** Rows that are kept for a reader do not count against the quota. */
+const mustCountAhead = (group: Group, shard: Machine): boolean =>
+  removableUpTo(group, shard) < shard.compactRevision && !isAllCounted(shard)
 
 const usableShard = (group: Group): Machine | null => (hasState(group) ? group.machine.shard : null)
 
@@ -63,7 +71,7 @@ export function driveCompactionPass(turn: Turn): void {
     group: ids[0]!,
     groups: ids,
     view: null,
-    step: compactPhysically([...groups.keys()], overlay, shard => removableUpTo(groups.get(shard)!, shard)),
+    step: nextPage(groups, overlay),
     done: (later, written) => {
       pass.busy = false
       for (const shard of written) pageRemoved(later, groups.get(shard)!, shard)
@@ -77,12 +85,19 @@ export function driveCompactionPass(turn: Turn): void {
   })
 }
 
+function nextPage(groups: ReadonlyMap<Machine, Group>, overlay: Overlay): Step<Machine[]> {
+  const shards = [...groups.keys()]
+  const counting = shards.filter(shard => mustCountAhead(groups.get(shard)!, shard))
+  if (counting.length > 0) return countAhead(counting, overlay)
+  return compactPhysically(shards, overlay, shard => removableUpTo(groups.get(shard)!, shard))
+}
+
 /** Those that are done, put off, damaged or gone leave the pass. */
 function stillCompacting({ compactionPass: pass, groups }: NodeState): Map<Machine, Group> {
   const found = new Map<Machine, Group>()
   for (const group of pass.groups) {
     const shard = groups.get(group.id) === group ? usableShard(group) : null
-    if (shard !== null && canRemove(group, shard)) found.set(shard, group)
+    if (shard !== null && hasWork(group, shard)) found.set(shard, group)
     else pass.groups.delete(group)
   }
   return found
@@ -90,7 +105,7 @@ function stillCompacting({ compactionPass: pass, groups }: NodeState): Map<Machi
 
 function pageRemoved(turn: Turn, group: Group, shard: Machine): void {
   turn.state.flushing.dirty.add(group)
-  if (hasPhysicalCompaction(shard)) return
+  if (hasPhysicalCompaction(shard) && reclaimable(shard) === null) return
   driveReclaim(turn, group)
   turn.touched.add(group)
 }
