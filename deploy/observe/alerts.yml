@@ -27,14 +27,17 @@ groups:
           summary: '{{ $labels.instance }} is not ready to serve'
           description: Its path /readyz?verbose on the client port names the reason.
 
+      # Members are scraped at different moments, so each is compared with where the others were a minute ago. The offset
+      # must be at least the scrape interval. A member without all shards is left out: its revision follows only its own.
       - alert: KvorumMemberBehind
         expr: >-
-          max by (job) (etcd_debugging_mvcc_current_revision{job=~".*kvorum.*"})
+          max by (job) (etcd_debugging_mvcc_current_revision{job=~".*kvorum.*"} offset 1m)
           - on (job) group_right () etcd_debugging_mvcc_current_revision{job=~".*kvorum.*"} > 1000
+          and on (job, instance) etcd_debugging_mvcc_keys_total{job=~".*kvorum.*"} >= 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} is {{ $value }} revisions behind'
+          summary: '{{ $labels.instance }} is more than a minute and {{ $value }} revisions behind'
           description: Its replicas do not keep up. Check its disk, its CPU, and the network to the other members.
 
       - alert: KvorumBackupOld

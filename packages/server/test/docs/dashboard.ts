@@ -27,7 +27,8 @@ const CURVES: readonly Shown[] = [
   [
     'Revisions behind',
     'short',
-    'scalar(max(etcd_debugging_mvcc_current_revision{JOB})) - etcd_debugging_mvcc_current_revision{JOB}',
+    'scalar(max(etcd_debugging_mvcc_current_revision{JOB})) - etcd_debugging_mvcc_current_revision{JOB}' +
+      ' and on (instance) etcd_debugging_mvcc_keys_total{JOB} >= 0',
   ],
   ['Changes of leader', 'short', 'increase(etcd_server_leader_changes_seen_total{JOB}[$__rate_interval])'],
   ['Leaderships', 'short', 'kvorum_groups_led{JOB}'],
