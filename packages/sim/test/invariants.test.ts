@@ -72,6 +72,7 @@ class Story {
       entries?: readonly EntryMark[]
       positions?: Partial<Positions>
       node?: number
+      loggedCommit?: number
       storeAhead?: number
     } = {},
   ): this {
@@ -84,6 +85,7 @@ class Story {
       mayVote: more.mayVote ?? true,
       damaged: more.damaged ?? false,
       positions: this.#now.get(replica)!,
+      loggedCommit: more.loggedCommit ?? this.#now.get(replica)!.commit,
       storeAhead: more.storeAhead ?? null,
       base: { index: 0, term: 0 },
       entries,
@@ -449,6 +451,19 @@ void t.test('positions', async t => {
     'a restart finds the snapshot that the log has not heard of',
     () => restarted(7),
     () => restarted(6),
+  )
+  const restartedTwice = (loggedCommit: number): Story =>
+    committed()
+      .stop(1)
+      .start(1, { ...ahead, positions: { ...ahead.positions, applied: 1, snapshot: 1 }, loggedCommit })
+      .stop(1)
+      .start(1, { ...ahead, positions: { ...ahead.positions, commit: 0 }, storeAhead: 7 })
+  pair(
+    t,
+    'I6',
+    'a restart finds the commit index of the log, not the one that a replaced store had proved',
+    () => restartedTwice(0),
+    () => restartedTwice(1),
   )
   for (const [name, value] of [
     ['purged', 5],

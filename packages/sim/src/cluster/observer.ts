@@ -306,6 +306,7 @@ export class Observer {
         last,
         configIndex: configs.at(-1)!.index,
       },
+      loggedCommit: own?.commit ?? 0,
       storeAhead: isAhead ? stored.applied : null,
       base,
       entries,

@@ -90,7 +90,7 @@ export class Ledger {
   ): void {
     const { at, incarnation, mayVote, positions, storeAhead, base, entries, configs, damaged } = observation
     const wiped = before !== undefined && before.incarnation !== incarnation && !mayVote
-    const { term, vote, commit } = positions
+    const hardState = { term: positions.term, vote: positions.vote, commit: observation.loggedCommit }
     this.group(at.group).replicas.set(at.replica, {
       node: at.node,
       incarnation,
@@ -102,13 +102,13 @@ export class Ledger {
       // What was read back from the disk was durable, also where its sync was never acknowledged.
       durable: new LogShadow(base, entries),
       lost: wiped ? (before.lost ?? before.durable) : null,
-      hardState: { term, vote, commit },
+      hardState,
       storeDurable: storeAhead ?? positions.applied,
       storeDropped: false,
       durableLastMax: Math.max(damaged ? 0 : (before?.durableLastMax ?? 0), base.index + entries.length),
       configs,
     })
-    this.#vote(at, { term, vote, commit })
+    this.#vote(at, hardState)
   }
 
   #takeReplica(replica: ReplicaRecord, observation: ReplicaObservation): void {

@@ -538,4 +538,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 14,
     found: 'a merge and a split gave a shard its old keys back, so a member with an old map purged its log',
   },
+  {
+    seed: 69006,
+    profile: 'busyChains',
+    draw: 15,
+    found: 'the checker took a commit index that only the state store proved for one that the log holds',
+  },
 ]
