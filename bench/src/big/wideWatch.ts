@@ -8,6 +8,8 @@ import { clientOf, costOf } from './work.js'
 /** Of each writer. */
 const PUTS = 200
 const WRITERS = [1, 16]
+/** With three replicas, a member of three has all shards, and a member of five lacks two in five. */
+const MEMBERS = [3, 5]
 const READY_MS = 120_000
 
 interface Cost {
@@ -18,14 +20,15 @@ interface Cost {
 /** One watcher of all keys, at another member than the writers, who spread their puts over all shards. */
 export async function wideWatch(clusters: Clusters, count: number): Promise<string> {
   const rows: string[][] = []
-  for (const shards of [Math.ceil(count / 10), count]) {
-    const cluster = await clusters.start({ system: 'ours', nodes: 3, shards })
-    for (let member = 0; member < cluster.size; member++) await cluster.ready(member, READY_MS)
-    rows.push(...(await rowsOf(cluster, shards)))
-    await clusters.closeAll()
-  }
+  for (const nodes of MEMBERS)
+    for (const shards of [Math.ceil(count / 10), count]) {
+      const cluster = await clusters.start({ system: 'ours', nodes, shards, flags: ['--replicas=3'] })
+      for (let member = 0; member < cluster.size; member++) await cluster.ready(member, READY_MS)
+      rows.push(...(await rowsOf(cluster, shards)))
+      await clusters.closeAll()
+    }
   return markdownTable(
-    ['shards', 'writers', 'ms per put', 'ms to its event', 'CPU ms per put', 'with the watcher'],
+    ['members', 'shards', 'writers', 'ms per put', 'ms to its event', 'CPU ms per put', 'with the watcher'],
     rows,
   )
 }
@@ -40,7 +43,8 @@ async function rowsOf(cluster: Cluster, shards: number): Promise<string[][]> {
   await Promise.all([writer.close(), reader.close()])
   return WRITERS.map((writers, at) => {
     const [without, within] = [unwatched[at]!, watched[at]!]
-    return [`${shards}`, `${writers}`, ...[without.ms, within.ms, without.cpuMs, within.cpuMs].map(figure)]
+    const figures = [without.ms, within.ms, without.cpuMs, within.cpuMs].map(figure)
+    return [cluster.size, shards, writers].map(String).concat(figures)
   })
 }
 

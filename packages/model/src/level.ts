@@ -14,6 +14,7 @@
  * | 8     | the estimated size of a shard that was split is corrected                                                 |
  * | 9     | transactions share the locks of keys that they only read                                                  |
  * | 10    | shards borrow leases from their home                                                                      |
+ * | 11    | a shard tells the members that watch it from elsewhere which revisions it wrote                           |
  *
  * A message that only one peer reads may be of any level that this peer has said (`Peer.level`). Whatever is kept, or
  * goes on to others, has to wait until all members know it (node/src/members/levels.ts). So every kind has its level beside its
@@ -23,7 +24,7 @@ export type Level = number
 
 export const FIRST_LEVEL: Level = 1
 /** Of this release. */
-export const LEVEL: Level = 10
+export const LEVEL: Level = 11
 /** Of a release that there is not yet; in tests, members that have it stand for one. */
 export const NEXT_LEVEL: Level = LEVEL + 1
 

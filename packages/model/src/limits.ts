@@ -210,6 +210,8 @@ export const LIMITS = {
   historyMsMax: 120_000,
   /** Questions of other nodes that wait for one shard; each node has two under way at most. */
   followsPerShardMax: 1_024,
+  /** Recent revisions that a followed shard remembers as its own. A follower that is further behind asks all its shards. */
+  followedWritesMax: 256,
   /** Runs of consecutive revisions that a node remembers having applied; the same for transactions that it has applied in part. */
   accountedMax: 256,
 

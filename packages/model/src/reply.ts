@@ -69,12 +69,9 @@ export type Reply =
    */
   | { readonly kind: 'resolved'; readonly index: Index }
   /** Of a shard that is followed: the same, by what it has applied itself. */
-  | {
-      readonly kind: 'followed'
-      readonly index: Index
-      readonly compactRevision: Revision
-      readonly fence: AuthFence
-    }
+  | ({ readonly kind: 'followed' } & Followed)
+  /** The same, with what saves the follower from asking other shards. */
+  | ({ readonly kind: 'followedWrites' } & Followed & FollowedWrites)
   /** A page of a shard's history; `next`: the first revision that is not in it. */
   | { readonly kind: 'history'; readonly events: readonly PlacedEvents[]; readonly next: Revision }
   | ({ readonly kind: 'rows' } & ShardRowsRead)
@@ -83,6 +80,25 @@ export type Reply =
   | TransactionEnded
   /** A shard's part of the answer to an operation: of each that is carried out, null where it has no part in it. */
   | { readonly kind: 'part'; readonly answers: readonly (OpReply | null)[] }
+
+export interface Followed {
+  readonly index: Index
+  readonly compactRevision: Revision
+  readonly fence: AuthFence
+}
+
+export interface FollowedWrites {
+  /** The highest revision that the shard had applied at the index. */
+  readonly last: Revision
+  /** Some of those that it has applied since the revision that was asked about. */
+  readonly writes: readonly ShardWrite[]
+}
+
+export interface ShardWrite {
+  readonly revision: Revision
+  /** The participants of a transaction, and the heirs that this shard knows of. None for a write to this shard alone. */
+  readonly shards: readonly GroupId[]
+}
 
 /** Rows of a shard that were asked for from elsewhere, in the order of the need. */
 export interface ShardRowsRead {
@@ -135,6 +151,7 @@ const REPLIES = {
   followed: 24,
   history: 25,
   rows: 26,
+  followedWrites: 27,
   splitBegun: 40,
   voted: 50,
   ended: 51,
@@ -157,6 +174,7 @@ export const REPLY_KINDS = kindTable(REPLIES, {
   followed: 1,
   history: 1,
   rows: 1,
+  followedWrites: 11,
   splitBegun: 1,
   voted: 1,
   ended: 1,
@@ -221,8 +239,12 @@ export function encodeReply(reply: Reply): Uint8Array {
       out.varint(reply.index)
       break
     case 'followed':
-      out.varint(reply.index).varint(reply.compactRevision)
-      out.varint(reply.fence.revision).bool(reply.fence.enabled)
+      writeFollowed(out, reply)
+      break
+    case 'followedWrites':
+      writeFollowed(out, reply)
+      out.varint(reply.last).varint(reply.writes.length)
+      for (const { revision, shards } of reply.writes) writeGroups(out.varint(revision), shards)
       break
     case 'history':
       writeHistory(out, reply.events)
@@ -307,12 +329,13 @@ function readReply(input: ByteReader): Reply {
     case REPLIES.resolved:
       return { kind: 'resolved', index: input.varint() }
     case REPLIES.followed:
-      return {
-        kind: 'followed',
-        index: input.varint(),
-        compactRevision: input.varint(),
-        fence: { revision: input.varint(), enabled: input.bool() },
-      }
+      return { kind: 'followed', ...readFollowed(input) }
+    case REPLIES.followedWrites: {
+      const { index, compactRevision, fence } = readFollowed(input)
+      const last = input.varint()
+      const writes = readMany(input, () => ({ revision: input.varint(), shards: readGroups(input) }))
+      return { kind: 'followedWrites', index, compactRevision, fence, last, writes }
+    }
     case REPLIES.history:
       return { kind: 'history', events: readHistory(input), next: input.varint() }
     case REPLIES.rows:
@@ -327,6 +350,16 @@ function readReply(input: ByteReader): Reply {
       throw new MalformedError(`reply kind ${kind} is not known`)
   }
 }
+
+function writeFollowed(out: ByteWriter, { index, compactRevision, fence }: Followed): void {
+  out.varint(index).varint(compactRevision).varint(fence.revision).bool(fence.enabled)
+}
+
+const readFollowed = (input: ByteReader): Followed => ({
+  index: input.varint(),
+  compactRevision: input.varint(),
+  fence: { revision: input.varint(), enabled: input.bool() },
+})
 
 /** Also how the meta group's state keeps them. */
 export function writeAlarms(out: ByteWriter, alarms: readonly MemberAlarm[]): void {

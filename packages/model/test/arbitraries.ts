@@ -235,6 +235,16 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
     fence: fc.record({ revision, enabled: fc.boolean() }),
   }),
   fc.record({
+    kind: fc.constant('followedWrites'),
+    index: revision,
+    compactRevision: revision,
+    fence: fc.record({ revision, enabled: fc.boolean() }),
+    last: revision,
+    writes: fc.array(fc.record({ revision, shards: fc.array(revision.map(groupId), { maxLength: 3 }) }), {
+      maxLength: 3,
+    }),
+  }),
+  fc.record({
     kind: fc.constant('history'),
     events: fc.array(placedEvents, { maxLength: 3 }),
     next: revision,

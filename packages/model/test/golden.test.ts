@@ -306,6 +306,17 @@ const REPLIES: Record<string, Reply> = {
     compactRevision: 7,
     fence: { revision: 3, enabled: true },
   },
+  'reply.followedWrites': {
+    kind: 'followedWrites',
+    index: 400,
+    compactRevision: 7,
+    fence: { revision: 3, enabled: true },
+    last: 300,
+    writes: [
+      { revision: 298, shards: [] },
+      { revision: 300, shards: [groupId(1), groupId(4)] },
+    ],
+  },
   'reply.history': {
     kind: 'history',
     events: [

@@ -51,6 +51,7 @@ export function toResponse(header: HeaderMessage, reply: Reply): Init<ResponseMe
     case 'block':
     case 'resolved':
     case 'followed':
+    case 'followedWrites':
     case 'history':
     case 'rows':
     // Among nodes.

@@ -22,8 +22,6 @@ import {
   type Step,
 } from '@kvorum/machine'
 import {
-  accountEnd,
-  accountWrite,
   applyMetaCommand,
   authWrites,
   decodeMetaCommand,
@@ -61,6 +59,7 @@ import { answerFence, fenceHere, releaseFences } from '../transactions/fencing.j
 import { waitForLocks } from '../transactions/lockOrder.js'
 import { answerAlarm, recheckAlarms } from '../requests/alarmChanges.js'
 import { alarmsChanged } from '../upkeep/alarms.js'
+import { noteEnd, noteWrite } from '../watch/recentWrites.js'
 import { publish } from '../watch/publish.js'
 import { nextWindow, windowFetched } from './fetchWindow.js'
 import { joinNeeds } from './jointNeed.js'
@@ -441,10 +440,10 @@ function stampIn({ command, header }: Pending): Revision | null {
  * For an entry that was carried out. One that was refused leaves a gap. A compaction has a stamp as well, but that is the revision
  * of a write, which another replica may not have applied yet.
  */
-function account(state: NodeState, { id }: Group, { command, header, commits }: Pending): void {
-  if (commits !== null) accountEnd(state.accounted, id, commits)
+function account(state: NodeState, group: Group, { command, header, commits }: Pending): void {
+  if (commits !== null) noteEnd(state, group, commits)
   else if (command !== null && needsRevision(command) && header?.stamp !== undefined)
-    accountWrite(state.accounted, header.stamp)
+    noteWrite(state, group, header.stamp)
 }
 
 function answerProposal(

@@ -1,6 +1,6 @@
 import { pointRange, type Entry, type PlainPut, type Reply } from '@kvorum/model'
 import { putAtOnce } from '@kvorum/machine'
-import { locksOn, locksOnSequence, accountWrite, type Transactions } from '@kvorum/placement'
+import { locksOn, locksOnSequence, type Transactions } from '@kvorum/placement'
 import { answerPlainly } from '../calls/calls.js'
 import { armLeases } from '../leases/leases.js'
 import type { Group, Turn } from '../state/state.js'
@@ -9,6 +9,7 @@ import { proposalLost } from './lostProposal.js'
 import { revisionEntryApplied } from '../revisions/leaderRevisions.js'
 import { oracleTerm } from '../state/headers.js'
 import { noteApplied } from '../watch/news.js'
+import { noteWrite } from '../watch/recentWrites.js'
 
 /**
  * The short way of a put of one key, which is most of what a log holds: `applyBatch` goes the long one, and comes to the same.
@@ -32,7 +33,7 @@ export function applyPut(turn: Turn, group: Group, entry: Entry, put: PlainPut):
   if (raft !== null && raft.role === 'leader' && entry.term === raft.term) armLeases(turn, group)
   if (stamp !== null) {
     revisionEntryApplied(turn, group, entry, stamp, null)
-    accountWrite(state.accounted, stamp)
+    noteWrite(state, group, stamp)
     noteApplied(turn, group, stamp, isWatched ? { revision: stamp, events, positions: ONLY_OPERATION } : null)
   } else if (hub !== undefined) publishPut(turn, hub, shard.revision, events)
   const proposal = group.proposals.get(entry.index)

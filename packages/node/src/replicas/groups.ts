@@ -44,6 +44,7 @@ export const emptyGroup = (
   revisions: null,
   stamping: createStamping(),
   follows: [],
+  recentWrites: null,
   lockWaits: [],
   orphans: createOrphans(),
   refusesPreparesUntil: 0,

@@ -143,6 +143,7 @@ function* loadShard(
   const first = descriptor === undefined ? null : votersOf(descriptor.replicas)
   machine.shard = loaded ?? createMachine(options)
   state.accounted = noneAccounted()
+  group.recentWrites = null
   group.range = machine.shard.range
   // From the first row on the state says with whom it began: a snapshot of it is for those who cannot know.
   if (loaded === null && first !== null) foundConfig(machine.shard, state.overlay, encodeConfig(first))

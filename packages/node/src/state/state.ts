@@ -66,6 +66,7 @@ import type { Compacting, CompactionPass } from '../upkeep/compaction.js'
 import type { Slowness } from '../upkeep/slowness.js'
 import type { StoreReads } from '../reads/storeReads.js'
 import type { Hub } from '../watch/hub.js'
+import type { RecentWrites } from '../watch/recentWrites.js'
 import type { Applying } from './applying.js'
 import type { Lag } from './lag.js'
 import type { Checking } from './checking.js'
@@ -275,6 +276,7 @@ export interface Group {
   // watch
   /** Of other nodes that follow this shard; see follows.ts. */
   follows: Call[]
+  recentWrites: RecentWrites | null
 
   // transactions
   /** Prepares that wait for locks, or for this leader to be ready. */

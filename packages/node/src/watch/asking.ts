@@ -37,7 +37,7 @@ const SHARDS_PER_MS = 10
  * Concurrent writes to different shards reach a node slightly out of order, and the gaps close by themselves. A gap that an
  * unused revision or a shard on other nodes leaves does not. So a hub waits for as long as asking would take, and then asks.
  */
-function waitsForGap({ now, state }: Turn, merging: Merging, shards: number): boolean {
+export function waitsForGap({ now, state }: Turn, merging: Merging, shards: number): boolean {
   const { emitted } = merging.watch
   if (shards === 0) merging.stalled = null
   else if (merging.stalled?.emitted !== emitted) merging.stalled = { emitted, since: now }
@@ -48,7 +48,7 @@ function waitsForGap({ now, state }: Turn, merging: Merging, shards: number): bo
 }
 
 export const nextAskOfWatchers = ({ hub }: NodeState): Millis =>
-  hub.merged.size === 0 ? Infinity : hub.asking.due
+  hub.merged.size === 0 && hub.remote.hubs.size === 0 ? Infinity : hub.asking.due
 
 function askLeader(turn: Turn, group: GroupId, revision: Revision): void {
   const { asking } = turn.state.hub

@@ -1,5 +1,14 @@
-import { encodeReply, LIMITS, type ClientRequest } from '@kvorum/model'
-import { readHistory } from '@kvorum/machine'
+import {
+  encodeReply,
+  FIRST_LEVEL,
+  LEVEL,
+  LIMITS,
+  REPLY_KINDS,
+  type ClientRequest,
+  type Level,
+  type Reply,
+} from '@kvorum/model'
+import { readHistory, type Machine } from '@kvorum/machine'
 import { resolvedByLog } from '@kvorum/placement'
 import { answerCall, failCall, finishCall, type Call } from '../calls/calls.js'
 import { callMoved } from '../calls/moved.js'
@@ -8,9 +17,10 @@ import { awaitLeader } from '../calls/stages.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { headerTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
-import type { Group, Turn } from '../state/state.js'
+import type { Group, NodeState, Turn } from '../state/state.js'
 import { takeReadView } from '../store/readView.js'
 import { runTask } from '../store/tasks.js'
+import { recentWritesFor } from './recentWrites.js'
 
 /**
  * What other nodes ask for watches of a shard that they have no replica of: how far it is (they wait here until
@@ -43,19 +53,36 @@ function answerFollow(turn: Turn, group: Group, call: Call): boolean {
   else if (group.quarantined !== null) failCall(turn, call, 'quarantined')
   else if (!hasKeysOf(group, call.request)) callMoved(turn, group, call)
   else if (shard === null || machine.installing) return false
-  else {
-    // Watchers of an idle shard have to get past a compaction before its next write, or they would seem to have missed events.
-    const revision = resolvedByLog(
-      machine.revisions.transactions,
-      Math.max(shard.revision, shard.compactRevision),
-    )
-    const { after } = call.request as FollowRequest
-    if (after > 0 && revision <= after && turn.now - call.arrived < LIMITS.followMs) return false
-    const { compactRevision, authFence: fence } = shard
-    const reply = encodeReply({ kind: 'followed', index: machine.applied, compactRevision, fence })
-    answerCall(turn, call, { revision, term: headerTerm(turn.state) }, reply)
-  }
+  else return answerNews(turn, group, shard, call)
   return true
+}
+
+function answerNews(turn: Turn, group: Group, shard: Machine, call: Call): boolean {
+  const { after, range } = call.request as FollowRequest
+  const { applied: index, revisions } = group.machine
+  const { revision: last, compactRevision, authFence: fence } = shard
+  const knowsWrites = levelOfCaller(turn.state, call) >= WRITES_FROM_LEVEL
+  const recent = knowsWrites && after > 0 ? recentWritesFor(group, shard, range) : null
+  // Watchers of an idle shard have to get past a compaction before its next write, or they would seem to have missed events.
+  const revision = resolvedByLog(
+    revisions.transactions,
+    Math.max(last, compactRevision, recent?.highest ?? 0),
+  )
+  if (after > 0 && revision <= after && turn.now - call.arrived < LIMITS.followMs) return false
+  const writes = recent?.writes.filter(write => write.revision > after && write.revision <= revision) ?? []
+  const reply: Reply = knowsWrites
+    ? { kind: 'followedWrites', index, compactRevision, fence, last, writes }
+    : { kind: 'followed', index, compactRevision, fence }
+  answerCall(turn, call, { revision, term: headerTerm(turn.state) }, encodeReply(reply))
+  return true
+}
+
+const WRITES_FROM_LEVEL = REPLY_KINDS.levels['followedWrites']!
+
+/** The highest level that both ends know. A peer's call is never forwarded, so the peer that sent it also reads the reply. */
+function levelOfCaller({ options, peers }: NodeState, { origin }: Call): Level {
+  const own = options.level ?? LEVEL
+  return origin.kind === 'peer' ? Math.min(own, peers.get(origin.node)?.level ?? FIRST_LEVEL) : own
 }
 
 type FollowRequest = Extract<ClientRequest, { kind: 'follow' }>

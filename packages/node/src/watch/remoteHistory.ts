@@ -12,6 +12,7 @@ import {
   type Revision,
 } from '@kvorum/model'
 import { mergeHistories, type MergedHistory } from '@kvorum/machine'
+import { isQuietFrom } from '@kvorum/placement'
 import type { Turn } from '../state/state.js'
 import { askHistory, type RemoteShard } from './remoteShards.js'
 
@@ -39,6 +40,7 @@ export function readRemote(
   done: (turn: Turn, page: Result<MergedHistory>) => void,
 ): void {
   const parts = shards
+    .filter(({ promised, last }) => promised === null || !isQuietFrom(from, promised, last))
     .map(shard => ({ shard, range: intersectRanges(shard.range, range) }))
     .filter(part => !isEmptyRange(part.range))
   const bytesMax = Math.ceil(turn.state.options.limits.pageBytesMax / Math.max(1, parts.length))

@@ -1,12 +1,21 @@
-import { passesFence, type GroupId, type Millis, type Revision, type WatchCreate } from '@kvorum/model'
+import {
+  passesFence,
+  type Epoch,
+  type GroupId,
+  type Millis,
+  type Revision,
+  type WatchCreate,
+} from '@kvorum/model'
+import { accountPart, newMergedWatch, noneAccounted, promisedPast, type Accounted } from '@kvorum/placement'
 import { isElsewhere } from '../calls/remotes.js'
 import { lagsAfterSnapshot } from '../state/lag.js'
 import type { Turn } from '../state/state.js'
+import { waitsForGap } from './asking.js'
 import { createShardHub, isUnused, type ShardHub } from './hub.js'
 import { servedMachine } from './hubState.js'
 import { leaveOut, type Interest } from './interest.js'
 import { nameOf } from './leaveDense.js'
-import { advanceMerging, createMerging, mergingWants, takeMerged, type Merging } from './merging.js'
+import { createMerging, type Merging } from './merging.js'
 import { publishLost, publishTo } from './publish.js'
 import { createRecent } from './recent.js'
 import { readRemote } from './remoteHistory.js'
@@ -18,7 +27,7 @@ import { fallsAsleep, isAsleep } from './resting.js'
  * are here:
  *
  *     follow  ---> the shard's leader: how far it is, as soon as something has happened  --\
- *     resolve ---> what one shard has shown, the others promise                          ---> merging: told up to R
+ *     resolve ---> the others promise a revision that no shard has named                 ---> merging: told up to R
  *     history ---> what is watched, up to R, page by page, in one order --> recent events, watchers that are up to date
  *             \--> the same for a watcher that is behind, of its own range
  *
@@ -31,6 +40,8 @@ export interface RemoteReading {
   readonly shards: readonly RemoteShard[]
   /** Everything at or below this was told to watchers; null: the shards have not all said how far they are. */
   told: Revision | null
+  /** Revisions that these shards have named as theirs. Their ranges do not overlap, so the others have nothing there. */
+  readonly accounted: Accounted
   /** Null: it has had no watcher yet. */
   interest: Interest | null
   reading: boolean
@@ -64,13 +75,11 @@ export function remoteHub(turn: Turn, groups: readonly GroupId[]): ShardHub | nu
   }
   const shards = recordsOf(turn, groups)
   if (shards === null) return null
-  const merging = createMerging(
-    groups.map(group => ({ group, epoch: 1 })),
-    0,
-  )
+  const merging = createMerging(asOneStream(groups), 0)
   const hub = createShardHub(groups, 0, merging, {
     shards,
     told: null,
+    accounted: noneAccounted(),
     interest: null,
     reading: false,
     again: 0,
@@ -116,7 +125,7 @@ export function passesFences(turn: Turn, groups: readonly GroupId[], create: Wat
 
 /** The highest revision that its shards have spoken of. */
 export const heardOf = ({ shards }: RemoteReading): Revision =>
-  Math.max(0, ...shards.map(({ promised }) => promised?.revision ?? 0))
+  shards.reduce((most, { promised }) => Math.max(most, promised?.revision ?? 0), 0)
 
 /** Hubs whose watchers have to find another: the map has changed, or all their shards are here now and have caught up. */
 export function outdatedRemotes(turn: Turn): [string, ShardHub][] {
@@ -140,9 +149,11 @@ export function driveRemote(turn: Turn): void {
     else if (hub.merging !== null && hub.remote !== null) {
       advance(turn, hub, hub.merging)
       readNext(turn, hub, hub.merging)
-      const wanted = new Map(mergingWants(hub.merging).map(({ group, revision }) => [group, revision]))
-      for (const shard of hub.remote.shards)
-        wants.set(shard, Math.max(wanted.get(shard.group) ?? 0, wants.get(shard) ?? 0))
+      const due = dueRevision(turn, hub.remote, hub.merging)
+      for (const shard of hub.remote.shards) {
+        const wanted = (shard.promised?.revision ?? 0) < due ? due : 0
+        wants.set(shard, Math.max(wanted, wants.get(shard) ?? 0))
+      }
     }
   }
   remote.heard.clear()
@@ -151,6 +162,13 @@ export function driveRemote(turn: Turn): void {
     follow(turn, shard)
     if (wanted > 0) resolve(turn, shard, wanted)
   }
+}
+
+/** What the hub's shards are to promise now; 0: nothing. */
+function dueRevision(turn: Turn, { shards }: RemoteReading, merging: Merging): Revision {
+  let behind = 0
+  for (const { promised } of shards) if ((promised?.revision ?? 0) < merging.wanted) behind++
+  return waitsForGap(turn, merging, behind) ? 0 : merging.wanted
 }
 
 /** To be called when all hubs have been driven: one that is asleep does not mark its shards as used. */
@@ -164,23 +182,26 @@ const FORGOTTEN_AFTER_MS = 10_000
 function advance(turn: Turn, hub: ShardHub, merging: Merging): void {
   const { remote } = hub
   if (remote === null) return
-  const promises = new Map(remote.shards.map(({ group, promised }) => [group, promised]))
-  const advances: Parameters<typeof advanceMerging>[1] = new Map(
-    merging.watch.streams.flatMap(({ group, stream }) => {
-      const promised = promises.get(group) ?? null
-      if (promised === null || promised.revision <= stream.resolved) return []
-      const { epoch, applied } = stream
-      // No replica here has to catch up: whoever is asked for the history waits for the index.
-      const index = Math.max(applied, promised.index)
-      return [[group, { index, events: [], promised: [{ epoch, ...promised }] }]]
-    }),
-  )
-  if (advances.size > 0) advanceMerging(merging, advances, turn.state.options.limits.recentEventsBytesMax)
-  takeMerged(merging)
+  passAccounted(turn, remote)
+  let least = Infinity
+  for (const { promised } of remote.shards) least = Math.min(least, promised?.revision ?? 0)
+  if (least > merging.watch.emitted) merging.watch = newMergedWatch(asOneStream(hub.groups), least)
   merging.wanted = Math.max(merging.wanted, heardOf(remote))
   if (remote.told !== null || remote.shards.some(({ promised }) => promised === null)) return
-  remote.told = merging.watch.emitted
-  hub.recent = createRecent(remote.told)
+  remote.told = least
+  hub.recent = createRecent(least)
+}
+
+/** No events are held here, so all that counts is the lowest promise. */
+const asOneStream = (groups: readonly GroupId[]): { group: GroupId; epoch: Epoch }[] => [
+  { group: groups[0]!, epoch: 1 },
+]
+
+/** A promise also covers the revisions that follow it without a gap, and that went to other shards. */
+function passAccounted({ state }: Turn, { shards, accounted }: RemoteReading): void {
+  for (const { group, writes } of shards)
+    if (state.hub.remote.heard.has(group)) for (const write of writes) accountPart(accounted, group, write)
+  for (const shard of shards) shard.promised &&= promisedPast(shard.promised, accounted)
 }
 
 /** Tells the watchers what is promised, a page at a time. */

@@ -11,8 +11,9 @@ import {
   type Millis,
   type Reply,
   type Revision,
+  type ShardWrite,
 } from '@kvorum/model'
-import { descriptorOf } from '@kvorum/placement'
+import { descriptorOf, type LastRevision, type RangePromise } from '@kvorum/placement'
 import { openCall } from '../calls/calls.js'
 import { learnRoute } from '../calls/routing.js'
 import { noteSeen } from '../state/headers.js'
@@ -36,8 +37,11 @@ export interface RemoteWatches {
 export interface RemoteShard {
   readonly group: GroupId
   readonly range: KeyRange
-  /** Everything at or below the revision that touches the range is applied at the index. */
-  promised: { readonly revision: Revision; readonly index: Index } | null
+  promised: RangePromise | null
+  /** Null: it has not said, as a leader below level 11 never does. */
+  last: LastRevision | null
+  /** From its latest answer. Its parts of them changed no key outside the range. */
+  writes: readonly ShardWrite[]
   compactRevision: Revision
   fence: AuthFence
   /** The newest look that was answered. */
@@ -63,6 +67,8 @@ export function remoteShard(turn: Turn, id: GroupId): RemoteShard | null {
     group: id,
     range: descriptor.range,
     promised: null,
+    last: null,
+    writes: [],
     compactRevision: 0,
     fence: { revision: 0, enabled: false },
     looked: 0,
@@ -82,6 +88,7 @@ export function isOnMap({ shards }: NodeState, { group, range }: RemoteShard): b
 
 /** Waits at the shard for what comes behind all that is known. */
 export function follow(turn: Turn, shard: RemoteShard): void {
+  if (shard.asking.has('follow')) return
   // 0 would be a look, which does not wait.
   const after = shard.promised === null ? 0 : Math.max(1, shard.promised.revision)
   askFollow(turn, shard, 'follow', after)
@@ -105,7 +112,10 @@ function askFollow(
 ): void {
   const { group, range } = shard
   ask(turn, shard, question, { kind: 'follow', group, range, after }, (later, reply, revision) => {
-    if (reply.kind !== 'followed') return
+    if (reply.kind === 'followedWrites') {
+      shard.last = { revision: reply.last, index: reply.index }
+      shard.writes = reply.writes
+    } else if (reply.kind !== 'followed') return
     notePromised(later, shard, revision, reply.index)
     shard.compactRevision = Math.max(shard.compactRevision, reply.compactRevision)
     if (reply.fence.revision >= shard.fence.revision) shard.fence = reply.fence

@@ -1,4 +1,4 @@
-import { LIMITS, type GroupId, type Revision } from '@kvorum/model'
+import { LIMITS, type GroupId, type Revision, type ShardWrite } from '@kvorum/model'
 import type { Ended } from './transactions.js'
 import { withLast } from './withLast.js'
 
@@ -27,22 +27,40 @@ interface PartlyApplied {
   readonly applied: readonly GroupId[]
 }
 
+const UNAPPLIED: Omit<PartlyApplied, 'first'> = { waiting: [], applied: [] }
+
 /** Also what is left when a replica gets a new state: that may be from before a split whose right half applied some of them. */
 export const noneAccounted = (): Accounted => ({ runs: [], partial: [] })
 
 /** A write to one shard was carried out at its stamp. */
 export const accountWrite = ({ runs }: Accounted, stamp: Revision): void => addRevision(runs, stamp)
 
-/** A transaction has ended in `group`. Its revision is accounted for once it has in all participants and their heirs. */
-export function accountEnd({ runs, partial }: Accounted, group: GroupId, ended: Omit<Ended, 'state'>): void {
-  const { released, outcome, heirs } = ended
-  if (released === null || outcome?.kind !== 'commit') return
-  const { revision } = outcome
+/** A transaction has ended in `group`. */
+export function accountEnd(accounted: Accounted, group: GroupId, ended: Omit<Ended, 'state'>): void {
+  const write = writeOfEnd(ended)
+  if (write !== null) accountPart(accounted, group, write)
+}
+
+/** Null: the end committed nothing here. */
+export const writeOfEnd = ({ released, outcome, heirs }: Omit<Ended, 'state'>): ShardWrite | null =>
+  released === null || outcome?.kind !== 'commit'
+    ? null
+    : {
+        revision: outcome.revision,
+        shards: heirs.length === 0 ? released.participants : released.participants.concat(heirs),
+      }
+
+/** `group` has applied its part of a write. The revision is accounted for once all shards that any part names have. */
+export function accountPart(
+  { runs, partial }: Accounted,
+  group: GroupId,
+  { revision, shards }: ShardWrite,
+): void {
   const at = lastAtOrBelow(partial, revision)
   const isKnown = at >= 0 && partial[at]!.first === revision
-  const before = isKnown ? partial[at]! : { waiting: released.participants, applied: [] as GroupId[] }
-  const newHeirs = heirs.filter(heir => !before.applied.includes(heir))
-  const waiting = before.waiting.concat(newHeirs).filter(shard => shard !== group)
+  const before = isKnown ? partial[at]! : UNAPPLIED
+  const named = shards.filter(shard => !before.applied.includes(shard) && !before.waiting.includes(shard))
+  const waiting = before.waiting.concat(named).filter(shard => shard !== group)
   if (isKnown) partial.splice(at, 1)
   if (waiting.length === 0) return addRevision(runs, revision)
   partial.splice(isKnown ? at : at + 1, 0, {

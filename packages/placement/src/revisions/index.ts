@@ -1,6 +1,7 @@
 export * from './accounted.js'
 export * from './coordinator.js'
 export * from './denseSwitch.js'
+export * from './elsewhere.js'
 export * from './draining.js'
 export * from './footprint.js'
 export * from './leader.js'

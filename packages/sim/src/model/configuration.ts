@@ -17,6 +17,8 @@ export interface Configuration {
   readonly watchByLog: boolean
   /** One watcher of everything, on a node without a replica. */
   readonly watchFar: boolean
+  /** Shards may tell that watcher what they wrote. Leaders of older releases do not. */
+  readonly namesWrites: boolean
   readonly shards: 2 | 3
   /** Terms that each shard's leadership may go through. Odd and even terms are two nodes. */
   readonly terms: readonly number[]
@@ -140,6 +142,7 @@ export type Breach =
   | 'splitNotNoted'
   | 'farRangeNotChecked'
   | 'farIndexNotAwaited'
+  | 'farParticipantsNotNamed'
   | 'frozenWritten'
   | 'freezeNotCounted'
   | 'absorbedWithoutRevision'
@@ -155,6 +158,7 @@ const NOTHING: Omit<Configuration, 'name'> = {
   watch: false,
   watchByLog: false,
   watchFar: false,
+  namesWrites: true,
   shards: 2,
   terms: [1, 1],
   oracleFailover: false,

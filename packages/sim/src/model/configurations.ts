@@ -294,6 +294,7 @@ export const CLOSED_FAR: readonly Configuration[] = [
   configuration('a transaction, a split while it is prepared, a watcher elsewhere', {
     transactions: [transaction(['c', 'x'])],
     watchFar: true,
+    namesWrites: false,
     splits: [split('b')],
   }),
   configuration('three shards: two writes, a watcher elsewhere', {

@@ -1,5 +1,5 @@
 import type { GroupId, Index, KeyRange, Revision } from '@kvorum/model'
-import type { MergedWatch } from '@kvorum/placement'
+import type { Accounted, LastRevision, MergedWatch, RangePromise } from '@kvorum/placement'
 import type { Rules } from './rules.js'
 
 /**
@@ -10,6 +10,8 @@ export interface FarWatch {
   /** By the map that the watcher's node has, each with the range that its questions name. */
   readonly shards: readonly FarShard[]
   readonly watch: MergedWatch<FarEvent>
+  /** Revisions that shards have named as their own. */
+  readonly accounted: Accounted
   readonly page: FarPage | null
   readonly told: Revision
   readonly delivered: number
@@ -23,7 +25,8 @@ interface FarEvent {
 interface FarShard {
   readonly group: GroupId
   readonly range: KeyRange
-  readonly promised: { readonly revision: Revision; readonly index: Index } | null
+  readonly promised: RangePromise | null
+  readonly last: LastRevision | null
 }
 
 export interface FarPage {
@@ -33,15 +36,15 @@ export interface FarPage {
 }
 
 export function beginFarWatch(
-  { newMergedWatch }: Rules,
+  { newMergedWatch, noneAccounted }: Rules,
   shards: readonly { readonly group: GroupId; readonly end: { readonly range: KeyRange } }[],
   told: Revision,
   delivered: number,
 ): FarWatch {
-  const records = shards.map(({ group, end }) => ({ group, range: end.range, promised: null }))
+  const records = shards.map(({ group, end }) => ({ group, range: end.range, promised: null, last: null }))
   const watch = newMergedWatch<FarEvent>(
     shards.map(({ group }) => ({ group, epoch: 1 })),
     0,
   )
-  return { shards: records, watch, page: null, told, delivered }
+  return { shards: records, watch, accounted: noneAccounted(), page: null, told, delivered }
 }

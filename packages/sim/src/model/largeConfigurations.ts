@@ -34,6 +34,16 @@ export const LARGE: readonly Configuration[] = [
     watchByLog: true,
     snapshots: 2,
   }),
+  configuration('a transaction, a split, a watcher elsewhere that is told of writes', {
+    transactions: [transaction(['c', 'x'])],
+    watchFar: true,
+    splits: [split('b')],
+  }),
+  configuration('two writes, a split, a watcher elsewhere', {
+    writes: ['c', 'x'],
+    watchFar: true,
+    splits: [split('b')],
+  }),
   configuration('two writes, a read, a compaction', {
     writes: ['a', 'x'],
     reads: [snapshot('a')],

@@ -4,6 +4,7 @@ import {
   type GroupId,
   type KeyRange,
   type Revision,
+  type ShardWrite,
   type Term,
   type TransactionId,
   type TransactionOutcome,
@@ -41,6 +42,8 @@ export interface Replica {
   readonly home: Home | null
   /** Keys that are attached to the lease. */
   readonly attached: readonly Key[]
+  /** What it has written in this epoch; null: no watcher elsewhere is told. */
+  readonly recent: readonly ShardWrite[] | null
 }
 
 export type Entry =
@@ -140,6 +143,7 @@ export const emptyReplica = (
   transactions: rules.NO_TRANSACTIONS,
   home: range.start.length === 0 ? { alive: true, elsewhere, answer: null } : null,
   attached: attachedIn(attached, range),
+  recent: null,
 })
 
 const NOTHING: Applied = { kind: 'nothing' }
@@ -147,12 +151,27 @@ const UNSTAMPED: Applied = { kind: 'refused', behind: [] }
 const MOVED: Applied = { kind: 'moved' }
 const SPREAD: Applied = { kind: 'spread' }
 
-export function applyEntry(
-  rules: Rules,
-  breach: Breach | null,
-  replica: Replica,
-  entry: Entry,
-): AppliedEntry {
+export function applyEntry(rules: Rules, breach: Breach | null, before: Replica, entry: Entry): AppliedEntry {
+  const done = carryOut(rules, breach, before, entry)
+  const { replica, applied } = done
+  if (replica.recent === null) return done
+  if (replica.epoch !== before.epoch) return { replica: { ...replica, recent: [] }, applied }
+  const write = writeIn(rules, breach, entry, applied)
+  return write === null ? done : { replica: { ...replica, recent: [...replica.recent, write] }, applied }
+}
+
+function writeIn(rules: Rules, breach: Breach | null, entry: Entry, applied: Applied): ShardWrite | null {
+  if (applied.kind === 'ended') {
+    const write = rules.writeOfEnd(applied.ended)
+    return write !== null && breach === 'farParticipantsNotNamed' ? { ...write, shards: [] } : write
+  }
+  const isCarriedOut = applied.kind === 'written' || applied.kind === 'leaseEnded'
+  return isCarriedOut && entry.kind === 'write' && entry.stamp !== null
+    ? { revision: entry.stamp, shards: [] }
+    : null
+}
+
+function carryOut(rules: Rules, breach: Breach | null, replica: Replica, entry: Entry): AppliedEntry {
   switch (entry.kind) {
     case 'noop':
       return { replica, applied: NOTHING }
@@ -234,7 +253,8 @@ export function rightHalf(rules: Rules, before: Replica, split: Split): Replica 
   const { right: transactions } = halves(rules, before, split)
   const range = rightOf(before.range, split.at)
   const attached = attachedIn(before.attached, range)
-  return { ...before, range, epoch: split.epoch, transactions, home: null, attached }
+  const recent = before.recent && []
+  return { ...before, range, epoch: split.epoch, transactions, home: null, attached, recent }
 }
 
 /** Not a copy of one that was done; and shards that count their own revisions are not split. */

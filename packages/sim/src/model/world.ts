@@ -211,7 +211,11 @@ export function initialWorld(rules: Rules, configuration: Configuration): World 
   const { writes, reads, transactions, attached, ceiling, window, dense } = configuration
   const ranges = START_RANGES[configuration.shards]
   const places = ranges.filter((range, i) => i !== HOME && attached.some(key => holds(range, key)))
-  const replicas = ranges.map((range, i) => emptyReplica(rules, range, dense && i === HOME, attached, places))
+  const recent = configuration.watchFar && configuration.namesWrites ? [] : null
+  const replicas = ranges.map((range, i) => ({
+    ...emptyReplica(rules, range, dense && i === HOME, attached, places),
+    recent,
+  }))
   const shards = replicas.map((replica, i) => newShard(rules, i + 1, replica, 0))
   const first = rules.electOracle<Asker>(1, dense ? null : ceiling, window)
   // The first oracle has handed out nothing, whatever its ceiling is: the cluster is new.

@@ -1,4 +1,5 @@
 import { BY_ITSELF, type Mutant, type Patch } from './mutant.js'
+import { REMOTE_WATCH_MUTANTS } from './remoteWatchMutants.js'
 import { MERGE_MUTANTS } from './mergeMutants.js'
 
 const RULES = 'placement/dist/revisions'
@@ -529,4 +530,5 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     breaks: 'I66',
   },
   ...MERGE_MUTANTS,
+  ...REMOTE_WATCH_MUTANTS,
 ]

@@ -1,4 +1,3 @@
-import { LEVEL } from '@kvorum/model'
 import type { Random } from '../determinism/random.js'
 import { MILLISECOND, SECOND } from '../determinism/schedule.js'
 import { CALM_LINK } from '../network/faults.js'
@@ -84,7 +83,10 @@ export const withBrokenClocks: ShardFaults = (base, random) => {
 /** Level 3 has neither lent sessions nor zones, so these formats come into use during the run. */
 export const withUpgrades: ShardFaults = (base, random) => {
   const swarm = lighten(base, random)
-  return { ...swarm, cluster: { ...swarm.cluster, upgraded: true, level: random.pick([3, 5, LEVEL]) } }
+  return {
+    ...swarm,
+    cluster: { ...swarm.cluster, upgraded: true, level: random.pick([3, 5, swarm.cluster.level]) },
+  }
 }
 
 /** Shards are split and merged all the time, so that keys leave a shard and come back. */

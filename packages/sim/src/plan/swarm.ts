@@ -44,10 +44,11 @@ export interface SwarmOptions {
  *    13   leaders hand over among the other faults
  *    14   no move shrinks a shard that may lose a log to damage; a newcomer that was removed keeps its disk
  *    15   replicas lag, and leave their reads to the leader
+ *    16   level 11; until then members run at level 10
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 15
+export const NEWEST_DRAW: Draw = 16
 
 export interface ClusterOptions {
   readonly nodes: number
@@ -284,7 +285,8 @@ export interface ClockFaults {
 
 export function drawSwarm(seed: number, random: Random, draw: Draw = NEWEST_DRAW): SwarmOptions {
   const learnersMax = draw < 10 ? 1 : random.stream('learners').pick([1, 2, 3])
-  const cluster = { ...drawCluster(random.stream('cluster')), learnersMax, asksAnybody: draw < 10 }
+  const level = draw < 16 ? 10 : LEVEL
+  const cluster = { ...drawCluster(random.stream('cluster')), level, learnersMax, asksAnybody: draw < 10 }
   const workload = drawWorkload(random.stream('workload'))
   // Room comes back by compaction, which is of the first group, and by deletion, which ends the lists.
   const mayFill = cluster.dataGroups === 1 && !workload.kinds.includes('lists')

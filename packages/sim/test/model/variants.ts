@@ -174,7 +174,7 @@ const PROMISES: readonly Variant[] = [
   patched(
     'a transaction is accounted for without its heirs',
     { transactions: [HALVES], splits: [split('b')], watch: true, watchByLog: true },
-    patch('accounted.js', 'before.waiting.concat(newHeirs)', 'before.waiting'),
+    patch('accounted.js', 'released.participants.concat(heirs)', 'released.participants'),
   ),
 ]
 
@@ -486,6 +486,16 @@ const FAR: readonly Variant[] = [
     'history is read for a watcher elsewhere from whoever is behind the promise',
     { writes: ['a', 'x'], watchFar: true, ...DEPOSED },
     'farIndexNotAwaited',
+  ),
+  breached(
+    'a shard names the revision of a transaction without its participants',
+    { transactions: [BOTH], writes: ['y'], watchFar: true },
+    'farParticipantsNotNamed',
+  ),
+  patched(
+    'a shard counts as quiet although it has promised at a later index',
+    { writes: ['a', 'c', 'x'], watchFar: true },
+    patch('elsewhere.js', ' && promised.index <= last.index', ''),
   ),
   patched(
     'a shard forgets what is prepared when it says how far it is',
