@@ -212,6 +212,8 @@ export const LIMITS = {
   followsPerShardMax: 1_024,
   /** Recent revisions that a followed shard remembers as its own. A follower that is further behind asks all its shards. */
   followedWritesMax: 256,
+  /** Shards of a transaction that is remembered there. Each would keep and send the whole list, so a wider one leaves a gap. */
+  followedShardsMax: 16,
   /** Runs of consecutive revisions that a node remembers having applied; the same for transactions that it has applied in part. */
   accountedMax: 256,
 

@@ -2,6 +2,7 @@ import {
   decodeReply,
   groupId,
   LEVEL,
+  LIMITS,
   pointRange,
   utf8,
   type ClientRequest,
@@ -10,6 +11,7 @@ import {
   type Revision,
 } from '@kvorum/model'
 import t from 'tap'
+import type { RecentWrites } from '#src/watch/recentWrites.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { merge, reshape, split } from './merges.js'
 import { ALL, put, reply } from './requests.js'
@@ -19,7 +21,7 @@ import { isCreated, seen, watch } from './watching.js'
 /** What a watch of many shards costs at a node that lacks some of them. Each key has a shard of its own. */
 
 /** So many that a hub waits several milliseconds at a gap, which is enough for a transaction to end everywhere. */
-const KEYS = [...'abcdefghijklmnopqrst'].flatMap(letter => [letter, `${letter}1`, `${letter}2`])
+const KEYS = 'abcdefghijklmnopqrst'.split('').flatMap(letter => [letter, `${letter}1`, `${letter}2`])
 const RANGES: KeyRange[] = KEYS.map((key, at) => ({
   start: utf8(at === 0 ? '' : key),
   end: at === KEYS.length - 1 ? null : utf8(KEYS[at + 1]!),
@@ -32,9 +34,14 @@ interface Watched {
   readonly asked: ClientRequest['kind'][]
 }
 
-function watched(levels: readonly Level[] = [], range: KeyRange = ALL): Watched {
+function started(levels: readonly Level[] = []): MiniCluster {
   const cluster = new MiniCluster({ nodes: 5, ranges: RANGES, replicas: 3, oracle: true, levels })
   cluster.until(() => [0, ...KEYS].every((_, group) => cluster.leaderOf(group) !== undefined))
+  return cluster
+}
+
+function watched(levels: readonly Level[] = [], range: KeyRange = ALL): Watched {
+  const cluster = started(levels)
   for (const key of KEYS) cluster.ask(cluster.nodes[0]!, put(key, 'before'))
   const node = cluster.nodes[4]!
   watch(node, 1, { range })
@@ -92,6 +99,23 @@ t.test('a write that changes nothing leaves no gap', async t => {
   cluster.until(() => seen(node, 1).length > 0)
   t.strictSame(seen(node, 1), [`${revision} k=1`])
   t.equal(count(asked, 'resolve'), 0)
+})
+
+t.test('a shard keeps no wide transaction, and nothing once it is not followed', async t => {
+  const { cluster, node } = watched()
+  const kept = (): RecentWrites[] =>
+    cluster.nodes.flatMap(({ state }) => state.groups.get(groupId(1))?.recentWrites ?? [])
+  cluster.ask(node, write({ kind: 'delete', range: ALL, prevKv: false }))
+  cluster.until(() => seen(node, 1).length === KEYS.length)
+  t.strictSame(
+    kept().map(({ writes }) => writes),
+    [[]],
+  )
+  node.watch(1, { kind: 'cancel', watchId: 1 })
+  cluster.run(2_000)
+  for (let count = 0; count <= LIMITS.followedWritesMax; count++) node.request(put('a', '1'))
+  cluster.run(100)
+  t.strictSame(kept(), [])
 })
 
 t.test('leaders of an older release are asked as before', async t => {

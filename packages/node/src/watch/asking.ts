@@ -21,7 +21,7 @@ export function askLeaders(turn: Turn, hubs: readonly ShardHub[]): void {
   for (const { merging } of hubs) {
     if (merging === null) continue
     const wants = mergingWants(merging)
-    if (waitsForGap(turn, merging, wants.length)) continue
+    if (waitsForGap(turn, merging, wants[0]?.revision ?? 0, wants.length)) continue
     for (const { group, revision } of wants) wanted.set(group, Math.max(revision, wanted.get(group) ?? 0))
   }
   for (const [group, revision] of wanted) {
@@ -32,16 +32,29 @@ export function askLeaders(turn: Turn, hubs: readonly ShardHub[]): void {
 
 /** About as many as a cluster can answer for in a millisecond. */
 const SHARDS_PER_MS = 10
+/** A hub whose shards are written in rotation moves all the time, and could still stay a whole rotation behind. */
+const WAITS_MAX = 4
 
 /**
  * Concurrent writes to different shards reach a node slightly out of order, and the gaps close by themselves. A gap that an
  * unused revision or a shard on other nodes leaves does not. So a hub waits for as long as asking would take, and then asks.
  */
-export function waitsForGap({ now, state }: Turn, merging: Merging, shards: number): boolean {
+export function waitsForGap(
+  { now, state }: Turn,
+  merging: Merging,
+  wanted: Revision,
+  shards: number,
+): boolean {
+  if (shards === 0) {
+    merging.stalled = null
+    return false
+  }
   const { emitted } = merging.watch
-  if (shards === 0) merging.stalled = null
-  else if (merging.stalled?.emitted !== emitted) merging.stalled = { emitted, since: now }
-  const until = (merging.stalled?.since ?? now) + Math.floor(shards / SHARDS_PER_MS)
+  if (merging.stalled === null || emitted >= merging.stalled.wanted)
+    merging.stalled = { emitted, since: now, wanted, wantedSince: now }
+  else if (merging.stalled.emitted !== emitted) merging.stalled = { ...merging.stalled, emitted, since: now }
+  const waitMs = Math.floor(shards / SHARDS_PER_MS)
+  const until = Math.min(merging.stalled.since + waitMs, merging.stalled.wantedSince + WAITS_MAX * waitMs)
   if (now >= until) return false
   state.hub.asking.due = Math.min(state.hub.asking.due, until)
   return true

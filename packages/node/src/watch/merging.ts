@@ -26,10 +26,18 @@ export interface Merging {
   wanted: Revision
   /** Of the watchers that want to be told now and then: what the oracle said they could be told. */
   progress: 'none' | 'asked' | Revision
-  /** Since when it has been unable to get past `emitted` (asking.ts); null: it lacks no promise. */
-  stalled: { readonly emitted: Revision; readonly since: Millis } | null
+  /** Null: it lacks no promise. */
+  stalled: Stall | null
   /** What it was when a turn last found nothing to do for it (resting.ts); null: the next turn is to look. */
   rested: Pick<Merging, 'watch' | 'wanted'> | null
+}
+
+/** Since when a hub has been unable to get past `emitted`, and since when to reach `wanted`; see asking.ts. */
+interface Stall {
+  readonly emitted: Revision
+  readonly since: Millis
+  readonly wanted: Revision
+  readonly wantedSince: Millis
 }
 
 /**

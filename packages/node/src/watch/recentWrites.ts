@@ -13,7 +13,7 @@ import type { Group, NodeState } from '../state/state.js'
 
 /**
  * The latest revisions that went to this shard. A member that watches it from elsewhere then knows that its other shards have
- * nothing at these, and need not ask them. Kept from the first time that such a member follows the shard.
+ * nothing at these, and need not ask them. Kept while such a member keeps up with the shard.
  */
 export interface RecentWrites {
   /** A split or merge changes it. A write of another epoch may be to a key that the follower expects in another shard. */
@@ -21,6 +21,8 @@ export interface RecentWrites {
   readonly writes: ShardWrite[]
   /** Unlike the shard's own revision, this also counts writes that changed nothing. */
   highest: Revision
+  /** Writes since a follower last asked. */
+  unasked: number
 }
 
 /** A write to this shard alone was carried out at its stamp. */
@@ -38,10 +40,13 @@ export function noteEnd(state: NodeState, group: Group, ended: Omit<Ended, 'stat
   if (write !== null) remember(group, write)
 }
 
-function remember({ recentWrites: recent, machine }: Group, write: ShardWrite): void {
-  if (recent === null || recent.epoch !== machine.shard?.epoch) return
+function remember(group: Group, write: ShardWrite): void {
+  const recent = group.recentWrites
+  if (recent === null || recent.epoch !== group.machine.shard?.epoch) return
   recent.highest = Math.max(recent.highest, write.revision)
-  if (recent.writes.push(write) > LIMITS.followedWritesMax) recent.writes.shift()
+  if (write.shards.length <= LIMITS.followedShardsMax) recent.writes.push(write)
+  if (recent.writes.length > LIMITS.followedWritesMax) recent.writes.shift()
+  if (++recent.unasked > LIMITS.followedWritesMax) group.recentWrites = null
 }
 
 /** Null if the shard has keys outside the range that the follower knows of. */
@@ -51,6 +56,7 @@ export function recentWritesFor(
   known: KeyRange,
 ): RecentWrites | null {
   if (!rangeCovers(known, range)) return null
-  if (group.recentWrites?.epoch !== epoch) group.recentWrites = { epoch, writes: [], highest: 0 }
+  if (group.recentWrites?.epoch !== epoch) group.recentWrites = { epoch, writes: [], highest: 0, unasked: 0 }
+  group.recentWrites.unasked = 0
   return group.recentWrites
 }

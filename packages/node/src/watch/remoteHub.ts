@@ -168,7 +168,7 @@ export function driveRemote(turn: Turn): void {
 function dueRevision(turn: Turn, { shards }: RemoteReading, merging: Merging): Revision {
   let behind = 0
   for (const { promised } of shards) if ((promised?.revision ?? 0) < merging.wanted) behind++
-  return waitsForGap(turn, merging, behind) ? 0 : merging.wanted
+  return waitsForGap(turn, merging, merging.wanted, behind) ? 0 : merging.wanted
 }
 
 /** To be called when all hubs have been driven: one that is asleep does not mark its shards as used. */

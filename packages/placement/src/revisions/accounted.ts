@@ -27,40 +27,42 @@ interface PartlyApplied {
   readonly applied: readonly GroupId[]
 }
 
-const UNAPPLIED: Omit<PartlyApplied, 'first'> = { waiting: [], applied: [] }
-
 /** Also what is left when a replica gets a new state: that may be from before a split whose right half applied some of them. */
 export const noneAccounted = (): Accounted => ({ runs: [], partial: [] })
 
 /** A write to one shard was carried out at its stamp. */
 export const accountWrite = ({ runs }: Accounted, stamp: Revision): void => addRevision(runs, stamp)
 
-/** A transaction has ended in `group`. */
+/** A transaction has ended in `group`. Its revision is accounted for once it has in all participants and their heirs. */
 export function accountEnd(accounted: Accounted, group: GroupId, ended: Omit<Ended, 'state'>): void {
-  const write = writeOfEnd(ended)
-  if (write !== null) accountPart(accounted, group, write)
+  const { released, outcome, heirs } = ended
+  if (released !== null && outcome?.kind === 'commit')
+    account(accounted, group, outcome.revision, released.participants, heirs)
 }
 
-/** Null: the end committed nothing here. */
+/** For a member that follows the shard. Null: the end committed nothing here. */
 export const writeOfEnd = ({ released, outcome, heirs }: Omit<Ended, 'state'>): ShardWrite | null =>
   released === null || outcome?.kind !== 'commit'
     ? null
-    : {
-        revision: outcome.revision,
-        shards: heirs.length === 0 ? released.participants : released.participants.concat(heirs),
-      }
+    : { revision: outcome.revision, shards: released.participants.concat(heirs) }
 
-/** `group` has applied its part of a write. The revision is accounted for once all shards that any part names have. */
-export function accountPart(
+/** `group` has named a write. It is accounted for once all shards that any of them lists have named it. */
+export const accountPart = (accounted: Accounted, group: GroupId, { revision, shards }: ShardWrite): void =>
+  account(accounted, group, revision, [], shards)
+
+/** The participants can be thousands. They are the same in all calls for a revision, so only the first one reads them. */
+function account(
   { runs, partial }: Accounted,
   group: GroupId,
-  { revision, shards }: ShardWrite,
+  revision: Revision,
+  participants: readonly GroupId[],
+  heirs: readonly GroupId[],
 ): void {
   const at = lastAtOrBelow(partial, revision)
   const isKnown = at >= 0 && partial[at]!.first === revision
-  const before = isKnown ? partial[at]! : UNAPPLIED
-  const named = shards.filter(shard => !before.applied.includes(shard) && !before.waiting.includes(shard))
-  const waiting = before.waiting.concat(named).filter(shard => shard !== group)
+  const before = isKnown ? partial[at]! : { waiting: participants, applied: [] as GroupId[] }
+  const newHeirs = heirs.filter(heir => !before.applied.includes(heir))
+  const waiting = before.waiting.concat(newHeirs).filter(shard => shard !== group)
   if (isKnown) partial.splice(at, 1)
   if (waiting.length === 0) return addRevision(runs, revision)
   partial.splice(isKnown ? at : at + 1, 0, {

@@ -174,7 +174,7 @@ const PROMISES: readonly Variant[] = [
   patched(
     'a transaction is accounted for without its heirs',
     { transactions: [HALVES], splits: [split('b')], watch: true, watchByLog: true },
-    patch('accounted.js', 'released.participants.concat(heirs)', 'released.participants'),
+    patch('accounted.js', 'before.waiting.concat(newHeirs)', 'before.waiting'),
   ),
 ]
 
