@@ -5,6 +5,7 @@ import { checkListAppend } from './check/listAppend.js'
 import { kvModel, mayBeOld } from './check/models/kv.js'
 import { checkRevisionOrder } from './check/revisionOrder.js'
 import { Cluster } from './cluster/cluster.js'
+import { demandBackups } from './demands/backupsEverywhere.js'
 import { demandExpiries } from './demands/expiries.js'
 import {
   compareStates,
@@ -35,6 +36,7 @@ import { Splitter } from './operators/splitter.js'
 import { Upgrader, usesNext } from './operators/upgrader.js'
 import { planRun, type PlanOptions, type Strike } from './plan/plan.js'
 import { AccessWorkload } from './workloads/accessWorkload.js'
+import { Backups } from './workloads/backups.js'
 import { LeaseBursts } from './workloads/leaseBursts.js'
 import { Watchers } from './workloads/watchers.js'
 import { Workload } from './workloads/workload.js'
@@ -110,6 +112,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const upgrader = new Upgrader(cluster)
   const service = new Service(cluster)
   const bursts = new LeaseBursts(cluster)
+  const backups = new Backups(cluster)
   for (const node of cluster.nodes) node.start()
   workload.start()
   watchers.start()
@@ -126,6 +129,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   upgrader.start()
   service.start()
   bursts.start()
+  backups.start()
   schedule.runUntil(plan.warmUp + plan.safetyTime)
   const lost = loseMember(cluster)
   operator.finish()
@@ -137,6 +141,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   shiftChange.stop()
   service.stop()
   bursts.stop()
+  backups.stop()
   nemesis.heal()
   if (lost !== null) demandServiceWithout(cluster, lost)
   upgrader.finish()
@@ -151,6 +156,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   crashAll(cluster)
   compareStates(cluster)
   compareHistories(cluster)
+  demandBackups(cluster, backups)
   if (cluster.plan.swarm.cluster.replicas === 0) demandHashes(cluster)
   replay(cluster)
   demandNobodyNamed(cluster)

@@ -1,3 +1,4 @@
+import { BACKUP_MUTANTS } from './backupMutants.js'
 import { BY_ITSELF, type Mutant, type Patch } from './mutant.js'
 import { REMOTE_WATCH_MUTANTS } from './remoteWatchMutants.js'
 import { MERGE_MUTANTS } from './mergeMutants.js'
@@ -531,4 +532,5 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   },
   ...MERGE_MUTANTS,
   ...REMOTE_WATCH_MUTANTS,
+  ...BACKUP_MUTANTS,
 ]

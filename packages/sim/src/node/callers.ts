@@ -1,10 +1,13 @@
 import type { ClientResult, WatchResponse } from '@kvorum/model'
 import type { Answered, StreamListener } from './nodeConfig.js'
+import type { Held } from './storeJobs.js'
 
 /** Who waits for a process: clients for their answers, watches for news. Their connections end with it. */
 export class Callers {
   readonly #requests = new Map<number, Answered>()
   readonly #streams = new Map<number, StreamListener>()
+  readonly #holds = new Map<number, (held: Held | null) => void>()
+  #nextHold = 1
   #nextRequest = 1
   #nextStream = 1
 
@@ -22,6 +25,18 @@ export class Callers {
     const answered = this.#requests.get(id)
     this.#requests.delete(id)
     answered?.(result)
+  }
+
+  hold(told: (held: Held | null) => void): number {
+    const id = this.#nextHold++
+    this.#holds.set(id, told)
+    return id
+  }
+
+  held(id: number, held: Held | null): void {
+    const told = this.#holds.get(id)
+    this.#holds.delete(id)
+    told?.(held)
   }
 
   openStream(listener: StreamListener): number {
@@ -50,5 +65,6 @@ export class Callers {
     this.#streams.clear()
     for (const answered of requests) answered('lost')
     for (const stream of streams) stream.lost()
+    for (const id of this.#holds.keys()) this.held(id, null)
   }
 }

@@ -31,7 +31,7 @@ import { Recoveries } from './recoveries.js'
 import { Start, type Beginning } from './start.js'
 import { storedState, type StoredState } from './storedState.js'
 import { Stragglers } from './stragglers.js'
-import { StoreJobs } from './storeJobs.js'
+import { StoreJobs, type Held } from './storeJobs.js'
 import { SimTransport } from './transport.js'
 import type { World } from './world.js'
 
@@ -293,6 +293,12 @@ export class SimNode {
     return id
   }
 
+  /** `told` gets null if the state cannot be held, or the process ends first. */
+  holdState(told: (held: Held | null) => void): void {
+    if (this.status === 'up') this.put({ kind: 'holdState', id: this.#callers.hold(told) })
+    else told(null)
+  }
+
   forget(id: number): void {
     this.#callers.forget(id)
   }
@@ -371,6 +377,7 @@ export class SimNode {
       this.#queue!.add(() => this.#jobs!.hasRoom(enough => this.put({ kind: 'diskRoom', enough })))
     for (const fetch of orders.fetch) this.#store!.fetch(fetch)
     for (const view of orders.closeViews) this.#store!.closeView(view)
+    for (const hold of orders.holds) this.#callers.held(hold.id, this.#store!.hold(hold))
     if (orders.store !== null) this.#store!.write(orders.store)
     for (const read of orders.readLog) this.#readLog(read)
     if (orders.purgeLog) this.#queue!.add(() => this.#jobs!.purge())

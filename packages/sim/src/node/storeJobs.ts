@@ -1,3 +1,4 @@
+import type { StoreAnswer, StoreNeed } from '@kvorum/model'
 import type { Input, Orders } from '@kvorum/node'
 import type { MemoryEngine } from '@kvorum/storage'
 import type { Random } from '../determinism/random.js'
@@ -15,6 +16,12 @@ export interface StoreEvents {
   /** An error was injected that may end the process. */
   injected(): void
   failed(error: unknown): void
+}
+
+/** A view of a node's whole store, for a backup. */
+export interface Held extends Pick<Orders['holds'][number], 'revision' | 'shards'> {
+  fetch(need: StoreNeed): StoreAnswer
+  close(): void
 }
 
 /** One life's use of the state store: each answer is an event of its own. */
@@ -51,6 +58,18 @@ export class StoreJobs {
   #slowness(): Micros {
     const { slowScanMax = 0 } = this.#faults()
     return slowScanMax === 0 ? 0 : this.#random.int(0, slowScanMax)
+  }
+
+  /** Null: the node could not hold its state. */
+  hold({ view, revision, shards }: Orders['holds'][number]): Held | null {
+    if (view === null) return null
+    const open = this.#engine.openView()
+    return {
+      revision,
+      shards,
+      fetch: need => this.#engine.fetchSync(need, open),
+      close: () => this.#engine.closeView(open),
+    }
   }
 
   closeView(view: number): void {

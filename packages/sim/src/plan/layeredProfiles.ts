@@ -1,4 +1,5 @@
 import { withFewReplicas } from './fewReplicas.js'
+import { withBackups } from './backups.js'
 import { withCachedScans } from './cachedScans.js'
 import { withFences } from './fences.js'
 import { withLaggingReplicas } from './laggingReplicas.js'
@@ -182,6 +183,25 @@ export const LAYERED_PROFILES = {
   tightMemory: {
     add: withTightMemory,
     bases: ['shards', 'moves', 'merges', 'crowds', 'sharedStreams', 'shardDisks'],
+  },
+  backups: {
+    add: withBackups,
+    bases: [
+      'shards',
+      'moves',
+      'moves',
+      'merges',
+      'merges',
+      'fewReplicas',
+      'handovers',
+      'shardDisks',
+      'staleMaps',
+      'detours',
+      'turnover',
+      'fences',
+      'slowStores',
+      'expiries',
+    ],
   },
   cachedScans: { add: withCachedScans, bases: ['swarm', 'shards', 'merges'] },
   pairs: { add: withPairs, bases: ['shards'] },

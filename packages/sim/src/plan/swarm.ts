@@ -182,6 +182,8 @@ export interface WorkloadOptions {
   readonly compactEvery: Micros
   /** At the newest revision of all groups; else at any that the first group still has. */
   readonly compactsNewest?: boolean
+  /** A backup at some member about this often; absent: never. */
+  readonly backupEvery?: Micros
   /** Most requests are writes that compare a key in another shard. */
   readonly fences?: boolean
   /** Most requests are those of clients that wait for a lock. */
