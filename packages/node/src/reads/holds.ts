@@ -48,7 +48,8 @@ function hold(turn: Turn, id: number, revision: Revision | null, all: readonly S
     turn.out.holds.push({ id, view: null, revision, shards: null })
     return
   }
-  const wanted = new Map(groups.map(group => [group.id, group.machine.applied]))
+  // A group that has applied nothing may have no rows yet.
+  const wanted = new Map(groups.map(group => [group.id, Math.max(1, group.machine.applied)]))
   const due = turn.now + LIMITS.standMsMax
   state.holds = [...state.holds, { id, wanted, revision, shards, due }]
 }

@@ -40,7 +40,7 @@ export interface RemoteShard {
   promised: RangePromise | null
   /** Null: it has not said, as a leader below level 11 never does. */
   last: LastRevision | null
-  /** From its latest answer. Its parts of them changed no key outside the range. */
+  /** Revisions that it named in its latest answer. At these it changed no key outside the range. */
   writes: readonly ShardWrite[]
   compactRevision: Revision
   fence: AuthFence

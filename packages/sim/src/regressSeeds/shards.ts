@@ -544,4 +544,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 15,
     found: 'the checker took a commit index that only the state store proved for one that the log holds',
   },
+  {
+    seed: 69228,
+    profile: 'backups',
+    draw: 16,
+    found: 'a new member held its state for a backup before the meta group had a row',
+  },
 ]
