@@ -256,7 +256,9 @@ for (const replicas of [3, 2])
     watch(node, 1, { range: { start: utf8(key(5)), end: null } })
     cluster.run(3 * HEARTBEAT)
     const [hub] = [...node.state.hub.merged.values(), ...node.state.hub.remote.hubs.values()]
-    const looks = readsOf(hub!.merging!.watch.streams[3]!, 'events')
+    const { merging, remote } = hub!
+    const looks =
+      remote === null ? readsOf(merging!.watch.streams[3]!, 'events') : readsOf(remote.shards[3]!, 'promised')
     const { turns } = node
     for (let ms = 0; ms < 4 * HEARTBEAT; ms++) {
       node.request(put(key(0), 'v'))

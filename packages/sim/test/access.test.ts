@@ -121,7 +121,7 @@ t.test(
       const fourth = drawSwarm(run.seed, new Random(run.seed), 4)
       const disk = { ...run.faults.disk, rowRotChance: 0 }
       const workload = { ...run.workload, sessionsAcross: false, sessionsEnd: false, agedShare: 0 }
-      const cluster = { ...run.cluster, learnersMax: 1, asksAnybody: true }
+      const cluster = { ...run.cluster, level: 10, learnersMax: 1, asksAnybody: true }
       t.same(fourth, { ...run, cluster, workload, faults: { ...run.faults, disk } })
       const second = drawSwarm(run.seed, new Random(run.seed), 2)
       const { membership, wipe } = second.faults
@@ -136,7 +136,7 @@ t.test(
     t.ok(share(({ faults }) => faults.disk.rowRotChance > 0) > 0.5)
     t.ok(share(({ cluster }) => cluster.learnersMax > 1) > 0.5)
     t.ok(share(({ workload }) => workload.sessionsEnd) > 0.3)
-    t.equal(NEWEST_DRAW, 15)
+    t.equal(NEWEST_DRAW, 16)
   },
 )
 
