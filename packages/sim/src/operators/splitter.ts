@@ -5,7 +5,7 @@ import type { Random } from '../determinism/random.js'
 import { keyPrefix, type Area } from '../plan/plan.js'
 import { Client } from '../workloads/client.js'
 
-/** More shards than this only make a run slower. */
+/** More shards than this only make a run slower. They come on top of `firstShards`. */
 const SHARDS_MAX = 12
 
 /** Splits shards at any key, at any time, asking any node; most of what it asks succeeds. */
@@ -36,8 +36,8 @@ export class Splitter {
   }
 
   split(done: () => void, client: Client = this.#client): void {
-    const { coverage, observer } = this.#cluster
-    if (observer.truths.shards.length >= SHARDS_MAX) return done()
+    const { coverage, observer, plan } = this.#cluster
+    if (observer.truths.shards.length >= SHARDS_MAX + (plan.swarm.cluster.firstShards ?? 0)) return done()
     const { random } = client
     const command = encodeMetaCommand({ kind: 'splitShard', at: utf8(this.#key(random)), group: null })
     client.ask({ kind: 'meta', command }, outcome => {

@@ -7,6 +7,7 @@ import { withLastingLoss } from './lastingLoss.js'
 import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
 import { withManyChecks } from './manyChecks.js'
+import { withManyShards } from './manyShards.js'
 import {
   withBusyChains,
   withDetours,
@@ -201,6 +202,21 @@ export const LAYERED_PROFILES = {
       'fences',
       'slowStores',
       'expiries',
+    ],
+  },
+  manyShards: {
+    add: withManyShards,
+    bases: [
+      'shards',
+      'moves',
+      'moves',
+      'merges',
+      'merges',
+      'sharedStreams',
+      'handovers',
+      'fences',
+      'backups',
+      'leasedWrites',
     ],
   },
   cachedScans: { add: withCachedScans, bases: ['swarm', 'shards', 'merges'] },

@@ -165,12 +165,24 @@ const SPARES = 10
  */
 export type Area = GroupId
 
+function shardsOf(swarm: SwarmOptions): { group: GroupId; range: KeyRange }[] {
+  const { firstShards } = swarm.cluster
+  const cuts = firstShards === undefined ? cutsBetweenAreas(swarm) : cutsWithinAreas(swarm, firstShards - 1)
+  return rangesBetween(cuts.map(utf8)).map((range, i) => ({ group: groupId(i + 1), range }))
+}
+
 /** What is split later begins with one shard or two. */
-function shardsOf({ cluster, seed }: SwarmOptions): { group: GroupId; range: KeyRange }[] {
+function cutsBetweenAreas({ cluster, seed }: SwarmOptions): string[] {
   const few = Math.min(cluster.dataGroups, 1 + (seed % 2))
   const count = cluster.dense ? 1 : isSplit(cluster) ? few : cluster.dataGroups
-  const splits = Array.from({ length: count - 1 }, (_, i) => utf8(`g${i + 2}`))
-  return rangesBetween(splits).map((range, i) => ({ group: groupId(i + 1), range }))
+  return Array.from({ length: count - 1 }, (_, i) => `g${i + 2}`)
+}
+
+/** At the first keys of each area, which the workloads use. */
+function cutsWithinAreas({ cluster: { dataGroups } }: SwarmOptions, count: number): string[] {
+  const cutOf = (i: number): string =>
+    `${keyPrefix(groupId(1 + (i % dataGroups)))}${1 + Math.floor(i / dataGroups)}`
+  return Array.from({ length: count }, (_, i) => cutOf(i)).sort()
 }
 
 /** Every key of an area begins with this. */

@@ -74,6 +74,7 @@ export const PROFILE_PURPOSES = {
     'Like shiftChanges. A member comes back just when it first needs a snapshot, or its shard has moved.',
   stalledSplits: "Stalls the store of the meta group's leader, then splits a shard and removes a member.",
   backups: 'Members make backups during faults and compactions, also of shards that they do not have.',
+  manyShards: 'Starts with 30 to 50 shards, so that watches across them wait at gaps before they ask.',
   laggingReplicas: 'Like lags. A replica that is a few entries behind leaves its reads to the leader.',
 } as const
 

@@ -59,6 +59,8 @@ export interface ClusterOptions {
   readonly dense: boolean
   /** A split about this often; 0 is never. Then `dataGroups` says how many kinds of keys there are. */
   readonly splitEvery: Micros
+  /** The cluster starts with this many shards, cut at any keys; absent: with a few, each of whole areas. */
+  readonly firstShards?: number
   /** Mean time between two merges that are asked for; absent: none is. */
   readonly mergeEvery?: Micros
   /** Mean time between two handovers of a leadership that are asked for; absent: none is. */
@@ -317,9 +319,9 @@ export function drawSwarm(seed: number, random: Random, draw: Draw = NEWEST_DRAW
   }
 }
 
-/** Shards come to be more while the run lasts. */
-export const isSplit = ({ splitEvery, splitBytes, mergeEvery }: ClusterOptions): boolean =>
-  splitEvery > 0 || splitBytes > 0 || mergeEvery !== undefined
+/** An area may lie in several shards. */
+export const isSplit = ({ splitEvery, splitBytes, mergeEvery, firstShards }: ClusterOptions): boolean =>
+  splitEvery > 0 || splitBytes > 0 || mergeEvery !== undefined || firstShards !== undefined
 
 export const NEVER: Recurring = { every: 0, lastsMax: 0 }
 
