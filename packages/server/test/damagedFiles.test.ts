@@ -168,6 +168,50 @@ t.test('a store that is marked as damaged is not set aside while a member has it
   await node.stop()
 })
 
+t.test(
+  'of two starts that find a damaged store, the slower does not remove what the other built',
+  async t => {
+    const { store, start } = await memberOf(t)
+    await putAndStop(await start(), 'key')
+    markDamaged(join(store, 'state'))
+    // The first start stalls after it has seen that nobody uses the store.
+    const { writeFile } = files
+    let resume: (() => void) | undefined
+    files.writeFile = async (...args) => {
+      if (args[0] === join(store, 'state-rebuilt') && resume === undefined)
+        await new Promise<void>(resolve => (resume = resolve))
+      return writeFile(...args)
+    }
+    syncBuiltinESMExports()
+    t.teardown(() => {
+      files.writeFile = writeFile
+      syncBuiltinESMExports()
+    })
+    const first = start()
+    await until(() => resume !== undefined, 'the first start')
+    const second = start()
+    await t.rejects(second, { name: 'StartError', message: /^Another process uses the state store / })
+    resume!()
+    const starts = await Promise.allSettled([first, second])
+    const nodes = starts.flatMap(each => (each.status === 'fulfilled' ? [each.value] : []))
+    t.ok(existsSync(join(store, 'state', 'CURRENT')), 'the new store is in its place')
+    t.same(await Promise.all(nodes.map(node => countKeys(node))), [1])
+    for (const node of nodes) await node.stop()
+  },
+)
+
+t.test('a damaged lock does not keep a state store from being built anew', async t => {
+  const { store, start } = await memberOf(t)
+  await putAndStop(await start(), 'key')
+  markDamaged(join(store, 'state'))
+  await (await start()).stop()
+  writeFileSync(join(store, 'state.lock', 'CURRENT'), 'MANIFEST-999999\n')
+  markDamaged(join(store, 'state'))
+  const node = await start()
+  t.equal(await countKeys(node), 1)
+  await node.stop()
+})
+
 t.test('a start that was refused can be tried again in the same process', async t => {
   const { store, start } = await memberOf(t)
   await (await start()).stop()

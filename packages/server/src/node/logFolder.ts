@@ -10,19 +10,18 @@ import {
 import { cp, open, readdir, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, resolve, sep } from 'node:path'
 import {
-  checkUnused,
   EngineError,
-  LevelEngine,
   makeDirectory,
   makeDurably,
   RESERVE_FILE,
   syncDirectory,
+  type LevelEngine,
 } from '@kvorum/storage'
 import { StartError } from '../wiring.js'
 import { claimLog } from './logOwner.js'
 import { markFinished, markUnfinished } from './logStrays.js'
 import { openWithReserve } from './startRoom.js'
-import { isDamage, refuseIfInUse, statePlaces } from './stateStore.js'
+import { openLock, refuseIfInUse, statePlaces } from './stateStore.js'
 
 /**
  * Where the log of a store is:
@@ -165,20 +164,5 @@ async function lock(folder: string): Promise<void> {
     if (!(error instanceof EngineError)) throw error
     const isUsed = error.code === 'locked'
     throw new StartError(isUsed ? `Another process uses the log in ${folder}.` : error.message)
-  }
-}
-
-/** LevelDB's files, except the one that it locks. */
-const LOCK_CONTENTS = /^(CURRENT|MANIFEST-\d+|\d+\.(log|ldb))$/
-
-/** This LevelDB holds no data, so a damaged one is simply emptied. */
-async function openLock(location: string): Promise<LevelEngine> {
-  try {
-    return await LevelEngine.open(location)
-  } catch (error) {
-    if (!isDamage(error)) throw error
-    await checkUnused(location)
-    for (const name of await readdir(location)) if (LOCK_CONTENTS.test(name)) await rm(join(location, name))
-    return LevelEngine.open(location)
   }
 }

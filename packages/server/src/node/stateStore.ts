@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isError, LIMITS, type KvNode } from '@kvorum/model'
 import { META_ROW } from '@kvorum/placement'
@@ -30,6 +30,7 @@ import { storeReserveOf } from './storeReserve.js'
  *     <store>/state-damaged    the one that was set aside, until all replicas are whole again
  *     <store>/state-removed    one that is being removed
  *     <store>/state-rebuilt    when that happened lately, one time in milliseconds a line
+ *     <store>/state.lock       locked while a store is set aside and the new one is opened
  *     <store>/reserve          see storeReserve.ts
  */
 export interface StatePlaces {
@@ -72,12 +73,14 @@ export async function openState(
       problem = firstCause(error)
     }
   }
-  await setAside(places, now)
-  logger.error(
-    { directory: places.aside, problem },
-    'The state store is damaged. A new one is built from the log and the other members',
-  )
-  const level = await openWithReserve(places.reserves, () => LevelEngine.open(places.state, options))
+  const level = await whileLocked(places, async () => {
+    await setAside(places, now)
+    logger.error(
+      { directory: places.aside, problem },
+      'The state store is damaged. A new one is built from the log and the other members',
+    )
+    return openWithReserve(places.reserves, () => LevelEngine.open(places.state, options))
+  })
   return readAs(level, encryption).catch(async (error: unknown) => {
     await level.close()
     throw error
@@ -153,6 +156,35 @@ export const refuseIfInUse = (state: string): Promise<void> =>
   checkUnused(state).catch((error: unknown) => {
     throw error instanceof EngineError ? new StartError(error.message) : error
   })
+
+/** LevelDB's files, except the one that it locks. */
+const LOCK_CONTENTS = /^(CURRENT|MANIFEST-\d+|\d+\.(log|ldb))$/
+
+/** Node.js has no file locks. This LevelDB holds no data, so a damaged one is simply emptied. */
+export async function openLock(location: string): Promise<LevelEngine> {
+  try {
+    return await LevelEngine.open(location)
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    await checkUnused(location)
+    for (const name of await readdir(location)) if (LOCK_CONTENTS.test(name)) await rm(join(location, name))
+    return LevelEngine.open(location)
+  }
+}
+
+/** A damaged store cannot hold its own lock. Without another, a slower start would remove the store that a faster one has opened. */
+async function whileLocked<Value>(places: StatePlaces, work: () => Promise<Value>): Promise<Value> {
+  const { state, reserves } = places
+  const lock = await openWithReserve(reserves, () => openLock(`${state}.lock`)).catch((error: unknown) => {
+    if (!(error instanceof EngineError) || error.code !== 'locked') throw error
+    throw new StartError(`Another process uses the state store ${state}.`)
+  })
+  try {
+    return await work()
+  } finally {
+    await lock.close()
+  }
+}
 
 /** Where one is aside already, no replica has been whole since: it has more than what was begun after it, and stays. */
 async function setAside(places: StatePlaces, now: number): Promise<void> {
