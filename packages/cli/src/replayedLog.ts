@@ -22,7 +22,7 @@ export function logLines(log: ReplayedLog, committedOnly: boolean): string[] {
   if (torn)
     lines.push(
       'Its log ends in an incomplete write, which was omitted. That is normal after a crash. If this directory is a copy, ' +
-        'check that the copy is complete.',
+        'check that the copy is complete. If etcd was stopped cleanly, the log is damaged, and acknowledged writes may be missing.',
     )
   if (members > 1)
     lines.push(

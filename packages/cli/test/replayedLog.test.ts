@@ -6,4 +6,5 @@ const WHOLE = { entries: 0, unsure: 0, index: 5, term: 1, short: false, torn: fa
 t.test('a log that ends in an incomplete write is reported', async t => {
   t.strictSame(logLines(WHOLE, false), [])
   t.match(logLines({ ...WHOLE, torn: true }, false), [/ends in an incomplete write/])
+  t.match(logLines({ ...WHOLE, torn: true }, false), [/stopped cleanly, the log is damaged/])
 })

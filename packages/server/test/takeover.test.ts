@@ -344,8 +344,13 @@ t.test('damage is not taken for the end of the log where synced writes follow', 
     await t.test(`${what}, in the last write, which nobody was told of`, async t => {
       const taken = await rig(t, { 'snap/db': databaseAt(3), [FIRST]: damage(oneWrite().bytes()) }).take()
       t.same(taken.keys, ['k=v5@5'])
+      t.match(taken, { log: { torn: true } }, 'the omission is reported')
     })
   }
+  await t.test('the zeros behind the last record are no incomplete write', async t => {
+    const taken = await rig(t, { 'snap/db': databaseAt(3), [FIRST]: oneWrite().bytes() }).take()
+    t.match(taken, { log: { torn: false } })
+  })
 })
 
 t.test('changes of members that are only in the log count', async t => {

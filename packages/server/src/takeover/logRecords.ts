@@ -72,7 +72,7 @@ export class LogFile {
       const frame = head.length < LENGTH_BYTES ? null : frameOf(head)
       if (frame?.bytes === 0) {
         if (await this.#wasSynced(at, size)) throw this.#damaged(at)
-        return false
+        return isLast && !(await this.#isEmptyFrom(at, size))
       }
       const place = { at: at + LENGTH_BYTES, bytes: frame?.bytes ?? 0 }
       const end = place.at + place.bytes + (frame?.padding ?? 0)
@@ -106,6 +106,16 @@ export class LogFile {
     return kinds.some(
       (kind, i) => kind === RECORD.entry && kinds[i + 1] === RECORD.state && i + 2 < kinds.length,
     )
+  }
+
+  /** Whether only zeros follow, as behind the last record. Anything else is the rest of a write whose beginning is missing. */
+  async #isEmptyFrom(at: number, size: number): Promise<boolean> {
+    const zeros = Buffer.alloc(READ_BYTES)
+    for (let from = at; from < size; from += READ_BYTES) {
+      const bytes = await this.#read(from, Math.min(READ_BYTES, size - from))
+      if (!bytes.equals(zeros.subarray(0, bytes.length))) return false
+    }
+    return true
   }
 
   async #read(at: number, bytes: number): Promise<Buffer> {
