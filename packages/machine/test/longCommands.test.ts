@@ -267,6 +267,19 @@ t.test('a fetch may be answered before or after layers reach the store', async t
   }
 })
 
+t.test('a large delete does not read the past versions of its keys, and takes long steps', async t => {
+  const shard = fork()
+  const tables: string[] = []
+  const answer = shard.store.answer.bind(shard.store)
+  shard.store.answer = need => {
+    tables.push(...need.scans.map(({ gte }) => toKeyString(gte).charAt(0)))
+    return answer(need)
+  }
+  t.equal(execute(shard, parseCommand('del a *')).events, null, 'it is a long command')
+  t.strictSame(new Set(tables), new Set(['C']))
+  t.ok(tables.length < KEYS / 256, `${tables.length} pages`)
+})
+
 t.test('a reader keeps its view while the shard moves on', async t => {
   const shard = fork()
   const before = observe(shard)

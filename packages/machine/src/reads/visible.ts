@@ -115,9 +115,11 @@ type OlderWay =
   | { readonly by: 'secondPage'; readonly rest: KeyRange }
   | { readonly by: 'corrections'; readonly later: LaterChanges }
   | { readonly by: 'bothTables' }
+  | { readonly by: 'noNeed' }
 
 const FIRST_PAGE: OlderWay = { by: 'firstPage' }
 const BOTH: OlderWay = { by: 'bothTables' }
+const NO_NEED: OlderWay = { by: 'noNeed' }
 
 /** `reverse` walks only where no history is asked; see `canWalkBack`. */
 export function openCursor(range: KeyRange, revision: Revision, reverse = false): KeyCursor {
@@ -143,6 +145,14 @@ export function openUncached(range: KeyRange, revision: Revision): KeyCursor {
 
 export function bypassCache(cursor: KeyCursor): void {
   cursor.current &&= { ...cursor.current, cached: false }
+}
+
+/**
+ * For a command that changes only keys that the walk has passed. If it does not need the past table now, it never will, although
+ * the view says so once the command is long.
+ */
+export function stayAheadOfWrites(view: View, cursor: KeyCursor): void {
+  if (!mustAskPast(view, cursor.revision)) cursor.older = NO_NEED
 }
 
 /** For a walk that is known to be long: larger steps, of `bytes` each. */
@@ -186,7 +196,7 @@ function* onlyKey(view: View, cursor: KeyCursor): Step<KeyValue[]> {
 export function* nextPage(view: View, cursor: KeyCursor): Step<KeyValue[] | null> {
   if (cursor.done) return null
   if (cursor.point) return yield* onlyKey(view, cursor)
-  if (mustAskPast(view, cursor.revision)) return yield* nextOlder(view, cursor)
+  if (cursor.older !== NO_NEED && mustAskPast(view, cursor.revision)) return yield* nextOlder(view, cursor)
   const page = (yield* scanRows(view, [cursor.current!]))[0]!
   passCurrent(cursor, page.next)
   return currentAt(view, page.rows, cursor.revision)

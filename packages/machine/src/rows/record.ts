@@ -1,4 +1,4 @@
-import { type Checksum, type KeyValue, leaseId, NO_LEASE, type Revision } from '@kvorum/model'
+import { type Checksum, EMPTY, type KeyValue, leaseId, NO_LEASE, type Revision } from '@kvorum/model'
 import { CorruptRecordError } from './corrupt.js'
 import { readDescending } from './rowKeys.js'
 import { checkSeal, SEAL_BYTES, sealRow } from './seal.js'
@@ -32,7 +32,7 @@ export const encodePast = (checksum: Checksum, rowKey: Uint8Array, kv: KeyValue,
 
 /** What a delete leaves at its revision. */
 export function encodeTombstone(checksum: Checksum, rowKey: Uint8Array, key: Uint8Array, mod: Revision): Row {
-  const kv = { key, create: 0, mod, version: 0, lease: NO_LEASE, value: Buffer.alloc(0) }
+  const kv = { key, create: 0, mod, version: 0, lease: NO_LEASE, value: EMPTY }
   return encode(checksum, rowKey, kv, TOMBSTONE, 0)
 }
 

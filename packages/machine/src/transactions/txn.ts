@@ -2,6 +2,7 @@ import {
   isPoint,
   type KeyValue,
   type KvError,
+  LIMITS,
   ok,
   type Op,
   type OpReply,
@@ -17,7 +18,15 @@ import {
 import { addOwnDelete, addOwnPut, createOwnWrites, ownDeleted, type OwnWrites } from '../reads/ownWrites.js'
 import { chargeOf } from '../reads/answer.js'
 import { checkRevision, readRangeOp, type RangeSource } from '../reads/rangeRead.js'
-import { bypassCache, lookup, lookupNow, nextPage, openCursor } from '../reads/visible.js'
+import {
+  bypassCache,
+  lookup,
+  lookupNow,
+  nextPage,
+  openCursor,
+  stayAheadOfWrites,
+  takeLongSteps,
+} from '../reads/visible.js'
 import { currentKey } from '../rows/rowKeys.js'
 import { NO_NEED, type Step } from '../rows/step.js'
 import { warmRows } from '../rows/view.js'
@@ -199,11 +208,13 @@ function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpRep
   const prevs: KeyValue[] = []
   let deleted = 0
   const cursor = openCursor(op.range, run.source.revision)
+  stayAheadOfWrites(run.source.view, cursor)
   for (;;) {
     const page = yield* nextPage(run.source.view, cursor)
     if (page === null) break
     // A large delete would fill the cache with rows that nobody will read again.
     bypassCache(cursor)
+    takeLongSteps(cursor, LIMITS.pageBytesMax)
     for (const old of page) {
       if (ownDeleted(run.own, old.key)) continue
       deleted++
