@@ -50,7 +50,7 @@ export interface History {
 /** Versions are fetched for at most this many changes at a time. */
 const CHANGES_MAX = 64
 
-type Change = HistoryKey & HistoryRecord
+type Change = HistoryKey & Pick<HistoryRecord, 'kind' | 'prev'>
 
 /** The changes of the revisions from `from` to `to`, both inclusive, in order, whole revisions only. */
 export function* readHistory(
@@ -118,9 +118,9 @@ const bytesOf = ({ kv, prev }: WatchEvent): number => chargeOf(kv) + (prev === n
 
 const PAGE = { reverse: false, values: true, bytesMax: LIMITS.pageBytesMax, shared: true }
 
-/** Pages grow while most rows are of other keys: a fetch costs as much as dozens of rows. */
+/** Pages grow, most of all while their rows are of other keys: a fetch costs as much as dozens of rows. */
 const nextRowsMax = (rowsMax: number, found: number): number =>
-  found > CHANGES_MAX / 2 ? rowsMax : Math.min(2 * rowsMax, LIMITS.skippedRowsMax)
+  found > CHANGES_MAX / 2 ? Math.max(rowsMax, 4 * CHANGES_MAX) : Math.min(2 * rowsMax, LIMITS.skippedRowsMax)
 
 function parseChanges(
   checksum: Checksum,
@@ -131,7 +131,9 @@ function parseChanges(
   for (const row of rows) {
     const at = parseHistoryKey(row.key)
     if (at === null) throw new CorruptRecordError(row.key, 'not a history row')
-    if (rangeContains(range, at.key)) changes.push({ ...at, ...decodeHistory(checksum, row.key, row.value) })
+    if (!rangeContains(range, at.key)) continue
+    const { kind, prev } = decodeHistory(checksum, row.key, row.value)
+    changes.push({ revision: at.revision, position: at.position, key: at.key, kind, prev })
   }
   return changes
 }

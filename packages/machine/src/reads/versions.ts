@@ -53,7 +53,9 @@ export interface OldVersions {
 
 /** Values come with the versions: few at a time, so that large ones do not fill the memory. */
 const VERSIONS_MAX = 64
-const PAGE = { reverse: false, values: true, rowsMax: VERSIONS_MAX, bytesMax: LIMITS.pageBytesMax }
+/** Versions that one page names. */
+const NAMES_MAX = 512
+const PAGE = { reverse: false, values: true, bytesMax: LIMITS.pageBytesMax }
 
 export const openOldVersions = (reader: Reader): OldVersions => ({
   reader,
@@ -67,7 +69,7 @@ export const openOldVersions = (reader: Reader): OldVersions => ({
 export function* nextOldVersions({ reader, tables }: OldVersions): Step<OldVersion[] | null> {
   const table = tables[0]
   if (table === undefined) return null
-  const page = (yield* scanRows(reader.view, [{ ...table, ...PAGE, rowsMax: LIMITS.pageRowsMax }]))[0]!
+  const page = (yield* scanRows(reader.view, [{ rowsMax: NAMES_MAX, ...table, ...PAGE }]))[0]!
   if (page.next === null) tables.shift()
   else tables[0] = { ...table, gte: page.next }
   const found: OldVersion[] = []
@@ -170,7 +172,8 @@ export function* nextChanges(changes: Changes): Step<NumberedChange[] | null> {
 
 function* nameChanges(changes: Changes, rows: RowRange): Step<NamedChange[]> {
   const { reader, share } = changes
-  const page = (yield* scanRows(reader.view, [{ ...rows, ...PAGE }]))[0]!
+  const rowsMax = Math.max(VERSIONS_MAX, Math.ceil(NAMES_MAX * share.part))
+  const page = (yield* scanRows(reader.view, [{ rowsMax, ...rows, ...PAGE }]))[0]!
   changes.rows = page.next === null ? null : { ...rows, gte: page.next }
   const found: NamedChange[] = []
   for (const { key, value } of page.rows) {

@@ -270,10 +270,10 @@ async function addChanges(
   last: Revision,
 ): Promise<void> {
   for await (const page of changesOf(readers, since)) {
-    for (const { sub, kind, kv, ...at } of page) {
+    for (const { revision: at, sub, kind, kv } of page) {
       const tombstone = kind === 'delete'
       const value = tombstone ? KEY_VALUE.encode({ key: kv.key }) : encodeKeyValue(kv)
-      last = addVersion(file, { revision: at.revision, sub, tombstone }, value)
+      last = addVersion(file, { revision: at, sub, tombstone }, value)
       ended?.note(kv)
     }
     await file.drain()
