@@ -104,6 +104,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
     const shard = createShard()
     const calm = createShard()
     if (seed % 2 === 0) shard.store.cache = createRandom(seed)
+    if (seed % 3 === 0) shard.store.pageEnds = createRandom(seed)
     for (let i = 0; i < COMMANDS; i++) {
       const before = latest(reference)
       const command = randomCommand(random, before)
@@ -138,6 +139,7 @@ for (let seed = 1; seed <= SEEDS / 2; seed++) {
     const shard = createShard()
     const calm = createShard()
     if (seed % 2 === 0) shard.store.cache = createRandom(seed)
+    if (seed % 3 === 0) shard.store.pageEnds = createRandom(seed)
     for (let i = 0; i < COMMANDS; i++) {
       const before = latest(reference)
       const command = randomCommand(random, before)

@@ -7,6 +7,8 @@ export class MemoryStore {
   readonly rows = new Map<string, Uint8Array>()
   /** Chooses where pages from a cache end. Null: there is no cache. */
   cache: Random | null = null
+  /** Chooses where all other pages end, as if some rows were large. Null: they are full. */
+  pageEnds: Random | null = null
   #keys: string[] | null = null
 
   write(writes: Iterable<StoreWrite>): void {
@@ -21,6 +23,7 @@ export class MemoryStore {
     const copy = new MemoryStore()
     for (const [key, value] of this.rows) copy.rows.set(key, value)
     copy.cache = this.cache
+    copy.pageEnds = this.pageEnds
     return copy
   }
 
@@ -32,7 +35,10 @@ export class MemoryStore {
   }
 
   #maybeCached(scan: StoreScan): StorePage {
-    const page = this.page(scan)
+    const page = this.page({
+      ...scan,
+      rowsMax: Math.min(scan.rowsMax, 1 + (this.pageEnds?.below(30) ?? Infinity)),
+    })
     if (scan.cached !== true || page.rows.length === 0 || this.cache?.chance(0.7) !== true) return page
     return { rows: page.rows.slice(0, 1 + this.cache.below(page.rows.length)), more: true }
   }

@@ -68,12 +68,13 @@ t.test('the number is what the rows are, whenever and in whatever steps compacti
   for (let seed = 1; seed <= 60; seed++) {
     const random = createRandom(seed)
     const [eager, lazy] = [createShard(), createShard()]
+    lazy.store.pageEnds = createRandom(seed)
     for (let step = 0; step < 120; step++) {
       const command = randomCommand(random, eager.machine.revision)
       execute(eager, command)
       execute(lazy, command)
       purge(eager)
-      // Pages are small rows here: a purge is often interrupted by the next compaction.
+      // Pages are short here: a purge is often interrupted by the next compaction.
       if (random.chance(0.1)) purge(lazy, 1)
       if (random.chance(0.05)) {
         flush(lazy)

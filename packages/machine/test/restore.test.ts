@@ -90,6 +90,7 @@ t.test('a shard that is built from its backup goes on like the one it came from'
   for (let seed = 1; seed <= 60; seed++) {
     const random = createRandom(seed)
     const shard = createShard()
+    if (seed % 2 === 0) shard.store.pageEnds = createRandom(seed)
     const step = (): void => {
       execute(shard, randomCommand(random, shard.machine.revision))
       if (random.chance(0.1)) flush(shard)

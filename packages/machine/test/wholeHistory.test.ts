@@ -63,6 +63,7 @@ t.test('revisions that belonged to no write are no loss, whatever is compacted',
   for (let seed = 1; seed <= 40; seed++) {
     const random = createRandom(seed)
     const shard = createShard()
+    if (seed % 2 === 0) shard.store.pageEnds = createRandom(seed)
     for (let step = 0; step < 150; step++) {
       // As in a backup of several shards.
       if (random.chance(0.2)) shard.machine.revision += random.below(3)

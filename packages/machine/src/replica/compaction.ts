@@ -29,11 +29,13 @@ import { historyByShard, historyPageRows, type HistoryRow } from './sharedHistor
  * count with R although their rows stay: whoever deletes everything at once has room again, without a further write.
  *
  * `upTo`: an earlier compact revision of the shard, to be taken as R while somebody still reads what came after it.
+ * `rowsWanted`: makes the page longer than usual, up to a limit.
  */
 export function* compactPhysically(
   machines: readonly Machine[],
   overlay: Overlay,
   upTo: (machine: Machine) => Revision = machine => machine.compactRevision,
+  rowsWanted = 0,
 ): Step<Machine[]> {
   const begun = machines
     .filter(machine => beginPage(machine, upTo(machine)))
@@ -42,7 +44,7 @@ export function* compactPhysically(
   const { view } = createReader(begun[0]!.machine, overlaySnapshot(overlay))
   const gte = begun.map(({ from }) => from).reduce(lesser)
   const lt = historyStart(Math.max(...begun.map(({ machine }) => machine.purge.target)) + 1)
-  const size = { rowsMax: historyPageRows(begun.length), bytesMax: LIMITS.pageBytesMax }
+  const size = { rowsMax: historyPageRows(begun.length, rowsWanted), bytesMax: LIMITS.pageBytesMax }
   const page = (yield* scanRows(view, [{ gte, lt, reverse: false, values: true, ...size }]))[0]!
   // With another cursor a merge has begun anew, for the keys of both shards.
   const shards = begun

@@ -19,8 +19,8 @@ export interface HistoryRow {
 export const HISTORY_PAGE_FACTOR = 8
 
 /** Rows in a page that is worked through for so many shards, each of which writes down how far it has come. */
-export const historyPageRows = (shards: number): number =>
-  LIMITS.pageRowsMax * Math.min(shards, HISTORY_PAGE_FACTOR)
+export const historyPageRows = (shards: number, rowsWanted = 0): number =>
+  Math.min(Math.max(LIMITS.pageRowsMax * shards, rowsWanted), LIMITS.pageRowsMax * HISTORY_PAGE_FACTOR)
 
 interface Owner {
   readonly range: KeyRange

@@ -18,6 +18,7 @@ import { termOf } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { runTask } from '../store/tasks.js'
 import { driveReclaim } from './alarms.js'
+import { nextPace, type Pace } from './compactionPace.js'
 
 /**
  * Removing compacted history from the store, page by page, in the background, in one pass for all shards of the node. It
@@ -27,9 +28,15 @@ export interface CompactionPass {
   busy: boolean
   /** Shards that have something to remove. */
   readonly groups: Set<Group>
+  /** Of the latest page; null between two compactions. */
+  pace: Pace | null
 }
 
-export const createCompactionPass = (): CompactionPass => ({ busy: false, groups: new Set() })
+export const createCompactionPass = (): CompactionPass => ({
+  busy: false,
+  groups: new Set(),
+  pace: null,
+})
 
 export interface Compacting {
   /** Clients that asked to be answered when it is really gone. */
@@ -64,14 +71,15 @@ export function driveCompactionPass(turn: Turn): void {
   if (pass.busy || pass.groups.size === 0) return
   if (overlayBytes(overlay) * 2 > options.limits.overlayBytesMax) return
   const groups = stillCompacting(turn.state)
-  if (groups.size === 0) return
+  pass.pace = groups.size === 0 ? null : nextPace(turn, pass.pace, [...groups.keys()])
+  if (pass.pace === null) return
   const ids = [...groups.values()].map(({ id }) => id)
   pass.busy = true
   runTask(turn, {
     group: ids[0]!,
     groups: ids,
     view: null,
-    step: nextPage(groups, overlay),
+    step: nextPage(groups, overlay, pass.pace.rows),
     done: (later, written) => {
       pass.busy = false
       for (const shard of written) pageRemoved(later, groups.get(shard)!, shard)
@@ -85,11 +93,11 @@ export function driveCompactionPass(turn: Turn): void {
   })
 }
 
-function nextPage(groups: ReadonlyMap<Machine, Group>, overlay: Overlay): Step<Machine[]> {
+function nextPage(groups: ReadonlyMap<Machine, Group>, overlay: Overlay, rows: number): Step<Machine[]> {
   const shards = [...groups.keys()]
   const counting = shards.filter(shard => mustCountAhead(groups.get(shard)!, shard))
   if (counting.length > 0) return countAhead(counting, overlay)
-  return compactPhysically(shards, overlay, shard => removableUpTo(groups.get(shard)!, shard))
+  return compactPhysically(shards, overlay, shard => removableUpTo(groups.get(shard)!, shard), rows)
 }
 
 /** Those that are done, put off, damaged or gone leave the pass. */

@@ -1,0 +1,67 @@
+import t from 'tap'
+import { hasPhysicalCompaction } from '@kvorum/machine'
+import { groupId, LIMITS, pointRange, utf8 } from '@kvorum/model'
+import { MiniCluster, type MiniNode } from './miniCluster.js'
+import { get, leader, put } from './requests.js'
+import { revisionOf } from './threeShards.js'
+
+const CHANGES = 3_000
+const PAGE_MS = 50
+
+interface Compacted {
+  /** The most versions that one page has removed. */
+  readonly longestPage: number
+  readonly removed: number
+  readonly written: number
+}
+
+/** Compacts a long history, and calls `meanwhile` once per page. */
+function compactWhile(meanwhile: (node: MiniNode) => void): Compacted {
+  const cluster = new MiniCluster({ nodes: 1 })
+  const node = leader(cluster)
+  write(node, CHANGES)
+  cluster.run(1_000)
+  const revision = revisionOf(cluster.ask(node, put('a', 'last')))
+  const shard = node.state.groups.get(groupId(1))!.machine.shard!
+  const { counts } = shard
+  const putsBefore = counts.puts
+  node.storeDelay = PAGE_MS
+  cluster.ask(node, { kind: 'compact', revision, physical: false })
+  let longestPage = 0
+  for (let pages = 0; hasPhysicalCompaction(shard) && pages < 100; pages++) {
+    const before = counts.compactedVersions
+    meanwhile(node)
+    cluster.run(PAGE_MS)
+    longestPage = Math.max(longestPage, counts.compactedVersions - before)
+  }
+  return { longestPage, removed: counts.compactedVersions, written: counts.puts - putsBefore }
+}
+
+function write(node: MiniNode, count: number): void {
+  for (let change = 0; change < count; change++) node.request(put('a', `${change}`))
+}
+
+t.test('a member that has nothing else to do compacts in long pages', async t => {
+  t.match(
+    compactWhile(() => undefined),
+    { longestPage: 4 * LIMITS.pageRowsMax, removed: CHANGES },
+  )
+})
+
+t.test('pages stay short while clients read, or write a little', async t => {
+  const short = { longestPage: LIMITS.pageRowsMax, removed: CHANGES }
+  t.match(
+    compactWhile(node => node.request(get(pointRange(utf8('a'))))),
+    short,
+  )
+  t.match(
+    compactWhile(node => write(node, 5)),
+    short,
+  )
+})
+
+t.test('a compaction removes old changes faster than clients make new ones', async t => {
+  const { removed, written } = compactWhile(node => write(node, 300))
+  t.equal(removed, CHANGES)
+  t.ok(written > 0 && written < removed, `${written} new changes`)
+})
