@@ -348,4 +348,16 @@ export const MUTANTS: readonly Mutant[] = [
     seeds: [8],
     breaks: 'I55',
   },
+  {
+    id: 'M116',
+    title:
+      'a long delete that is applied again after a restart overlooks the keys that it had already deleted',
+    file: 'machine/dist/reads/visible.js',
+    text: 'if (!mustAskPast(view, cursor.revision))\n        cursor.older = NO_NEED;',
+    replacement: 'cursor.older = NO_NEED;',
+    profile: 'longWalks',
+    draw: 16,
+    seeds: [9],
+    breaks: BY_ITSELF,
+  },
 ]

@@ -4,7 +4,7 @@ import type { MemoryEngine } from '@kvorum/storage'
 import type { Random } from '../determinism/random.js'
 import type { Micros } from '../determinism/schedule.js'
 import type { DiskFaults } from '../plan/swarm.js'
-import { withShortPages } from './shortPages.js'
+import { withFewRows, withShortPages } from './shortPages.js'
 
 export interface StoreEvents {
   /** Runs it unless the process has ended by then. */
@@ -47,12 +47,18 @@ export class StoreJobs {
       if (open === undefined) this.#views.set(view, (open = this.#engine.openView()))
     }
     const whole = this.#engine.fetchSync(need, open)
-    const answer = this.#faults().shortPages === true ? withShortPages(need, whole, this.#random) : whole
+    const answer = this.#shortened(need, whole)
     const quick = need.scans.length === 0
     const delay = quick ? this.#random.int(1, 100) : this.#random.int(20, 1_000) + this.#slowness()
     this.#events.later(delay + this.#events.stalledFor(), 'fetched', () =>
       this.#events.put({ kind: 'fetched', id, answer }),
     )
+  }
+
+  #shortened(need: StoreNeed, answer: StoreAnswer): StoreAnswer {
+    const { shortPages, fewRows } = this.#faults()
+    if (fewRows === true) return withFewRows(answer, this.#random)
+    return shortPages === true ? withShortPages(need, answer, this.#random) : answer
   }
 
   #slowness(): Micros {

@@ -6,6 +6,7 @@ import { withLaggingReplicas } from './laggingReplicas.js'
 import { withLastingLoss } from './lastingLoss.js'
 import { withLeasedWrites } from './leasedWrites.js'
 import { withLines } from './lines.js'
+import { withLongWalks } from './longWalks.js'
 import { withManyChecks } from './manyChecks.js'
 import { withManyShards } from './manyShards.js'
 import {
@@ -219,6 +220,7 @@ export const LAYERED_PROFILES = {
       'leasedWrites',
     ],
   },
+  longWalks: { add: withLongWalks, bases: ['powerLoss', 'upkeep', 'shards', 'merges', 'backups', 'backups'] },
   cachedScans: { add: withCachedScans, bases: ['swarm', 'shards', 'merges'] },
   pairs: { add: withPairs, bases: ['shards'] },
   pairMerges: { add: withPairMerges, bases: ['pairs'] },

@@ -48,6 +48,8 @@ export const PROFILE_PURPOSES = {
   fences: 'Many transactions compare the same few keys, while others write them.',
   cachedScans:
     'Ends pages of the state store early, as the scan cache may. The cache itself is not simulated.',
+  longWalks:
+    'Ends every page of the state store after a few rows, so that deletes, compactions, hashes and backups take many steps.',
   sharedStreams: 'Keeps several watches on one stream, and asks for their progress during faults.',
   tightMemory: "Tiny budgets for the shards' caches, the watch queues and reads of the state store.",
   lines: 'Many clients read the keys of one lock, so that their reads share walks or use an index.',

@@ -278,6 +278,8 @@ export interface DiskFaults {
   readonly stall?: Recurring
   /** Pages that may come from the scan cache end early. */
   readonly shortPages?: boolean
+  /** All pages end after a few rows. */
+  readonly fewRows?: boolean
 }
 
 export interface ClockFaults {
