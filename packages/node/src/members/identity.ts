@@ -11,9 +11,9 @@ import {
 import { NO_INCARNATION } from '@kvorum/placement'
 import { step } from '@kvorum/raft'
 import { createTakenRequests, type TakenRequests } from '../requests/takenRequests.js'
+import { levelOf } from '../state/membership.js'
 import { fatal, note, sendTo, type Turn } from '../state/state.js'
 import type { PeerRecord } from '../state/types.js'
-import { levelOf } from './levels.js'
 import { isSeated, memberOfRoster, tellRoster } from './rosterView.js'
 import { createWay, type Way } from './way.js'
 

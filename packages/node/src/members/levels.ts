@@ -1,7 +1,6 @@
 import {
   commandLevel,
   FIRST_LEVEL,
-  LEVEL,
   LEVEL_OF_VERSION,
   META_GROUP,
   NEXT_LEVEL,
@@ -21,7 +20,7 @@ import {
 import { failCall, type Call } from '../calls/calls.js'
 import { proposeMeta } from '../calls/metaProposals.js'
 import { proposeOwn } from '../calls/ownCommands.js'
-import { leads, levelInUse, mayUse, metaOf } from '../state/membership.js'
+import { leads, levelInUse, levelOf, mayUse, metaOf } from '../state/membership.js'
 import { note, sendTo, type NodeState, type Turn } from '../state/state.js'
 import type { Peer } from './identity.js'
 
@@ -65,9 +64,6 @@ export const createLevels = (kept: Level): Levels => ({
   unlent: [],
   unlentUntil: Infinity,
 })
-
-/** What this node knows. */
-export const levelOf = ({ options }: NodeState): Level => options.level ?? LEVEL
 
 /** What a release must know to open the data directory of every member, as far as is known here. */
 export const highestLevelOf = (state: NodeState): Level =>

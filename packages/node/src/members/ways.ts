@@ -10,10 +10,10 @@ import {
 import type { Message } from '@kvorum/raft'
 import { stepGroup } from '../consensus/consensus.js'
 import { forwardDropped, forwardsLost } from '../requests/dispatch.js'
+import { levelOf } from '../state/membership.js'
 import { note, sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Orders, Parcel } from '../state/types.js'
 import { introduce, type Peer } from './identity.js'
-import { levelOf } from './levels.js'
 import type { Through, Way } from './way.js'
 
 /**

@@ -1,4 +1,12 @@
-import { FIRST_LEVEL, META_GROUP, type Level, type Member, type NodeId, type ReplicaId } from '@kvorum/model'
+import {
+  FIRST_LEVEL,
+  LEVEL,
+  META_GROUP,
+  type Level,
+  type Member,
+  type NodeId,
+  type ReplicaId,
+} from '@kvorum/model'
 import { membersIn, placedShard, wasAbsorbed, type MetaState } from '@kvorum/placement'
 import type { Group, NodeState } from './state.js'
 
@@ -96,3 +104,6 @@ export function awaitsOracleMode(state: NodeState): boolean {
   const { shards } = state.shards
   return shards.length > 1 && !inOracleMode(state) && (metaOf(state) === null || shards[0]!.epoch > 1)
 }
+
+/** The level of this node's release. */
+export const levelOf = ({ options }: NodeState): Level => options.level ?? LEVEL

@@ -1,7 +1,6 @@
 import {
   encodeReply,
   FIRST_LEVEL,
-  LEVEL,
   LIMITS,
   REPLY_KINDS,
   type ClientRequest,
@@ -16,7 +15,7 @@ import { hasKeysOf } from '../calls/routing.js'
 import { awaitLeader } from '../calls/stages.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import { headerTerm } from '../state/headers.js'
-import { leads } from '../state/membership.js'
+import { leads, levelOf } from '../state/membership.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { takeReadView } from '../store/readView.js'
 import { runTask } from '../store/tasks.js'
@@ -80,9 +79,9 @@ function answerNews(turn: Turn, group: Group, shard: Machine, call: Call): boole
 const WRITES_FROM_LEVEL = REPLY_KINDS.levels['followedWrites']!
 
 /** The highest level that both ends know. A peer's call is never forwarded, so the peer that sent it also reads the reply. */
-function levelOfCaller({ options, peers }: NodeState, { origin }: Call): Level {
-  const own = options.level ?? LEVEL
-  return origin.kind === 'peer' ? Math.min(own, peers.get(origin.node)?.level ?? FIRST_LEVEL) : own
+function levelOfCaller(state: NodeState, { origin }: Call): Level {
+  const own = levelOf(state)
+  return origin.kind === 'peer' ? Math.min(own, state.peers.get(origin.node)?.level ?? FIRST_LEVEL) : own
 }
 
 type FollowRequest = Extract<ClientRequest, { kind: 'follow' }>
