@@ -46,3 +46,20 @@ t.test('A transaction counts once its participants and their heirs have ended it
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
 })
+
+t.test('The participants of a transaction are read once, not once for each of them', async t => {
+  const groups = Array.from({ length: 200 }, (_, at) => groupId(at + 1))
+  let reads = 0
+  const participants = new Proxy(groups, {
+    get: (target, name) => {
+      reads++
+      return Reflect.get(target, name) as unknown
+    },
+  })
+  const released = { participants } as unknown as Prepared
+  const outcome = { kind: 'commit', revision: 1, branches: [] } as const
+  const accounted = noneAccounted()
+  for (const group of groups) accountEnd(accounted, group, { released, outcome, heirs: [] })
+  t.equal(resolvedByNode(accounted, 0), 1)
+  t.ok(reads < 2 * groups.length, `${reads} reads`)
+})
