@@ -165,6 +165,10 @@ t.test('a store that is marked as damaged is not set aside while a member has it
   markDamaged(join(store, 'state'))
   await t.rejects(start(), { name: 'StartError', message: /^Another process uses the state store / })
   t.notOk(existsSync(join(store, 'state-damaged')))
+  t.notOk(
+    existsSync(join(store, 'state.lock')),
+    'nothing is written, which could cost the member its reserves',
+  )
   await node.stop()
 })
 

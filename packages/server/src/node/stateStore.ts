@@ -175,9 +175,14 @@ export async function openLock(location: string): Promise<LevelEngine> {
 /** A damaged store cannot hold its own lock. Without another, a slower start would remove the store that a faster one has opened. */
 async function whileLocked<Value>(places: StatePlaces, work: () => Promise<Value>): Promise<Value> {
   const { state, reserves } = places
+  // On a full disk the lock takes the reserves, and a running member still needs them.
+  await refuseIfInUse(state)
   const lock = await openWithReserve(reserves, () => openLock(`${state}.lock`)).catch((error: unknown) => {
-    if (!(error instanceof EngineError) || error.code !== 'locked') throw error
-    throw new StartError(`Another process uses the state store ${state}.`)
+    if (!(error instanceof EngineError)) throw error
+    if (error.code === 'locked') throw new StartError(`Another process uses the state store ${state}.`)
+    throw new StartError(
+      `The state store ${state} is damaged and could not be replaced: ${firstCause(error)}. Check that its disk is writable and not full.`,
+    )
   })
   try {
     return await work()
