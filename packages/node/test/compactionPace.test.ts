@@ -1,5 +1,5 @@
 import t from 'tap'
-import { hasPhysicalCompaction } from '@kvorum/machine'
+import { hasPhysicalCompaction, type Machine } from '@kvorum/machine'
 import { groupId, LIMITS, pointRange, utf8 } from '@kvorum/model'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { get, leader, put } from './requests.js'
@@ -64,4 +64,29 @@ t.test('a compaction removes old changes faster than clients make new ones', asy
   const { removed, written } = compactWhile(node => write(node, 300))
   t.equal(removed, CHANGES)
   t.ok(written > 0 && written < removed, `${written} new changes`)
+})
+
+/** A compaction begins while rows wait for a state store that takes none. They fill over half of the room for them. */
+function stalledStore(): { cluster: MiniCluster; node: MiniNode; counts: Machine['counts'] } {
+  const overlayBytesMax = 1_000_000
+  const cluster = new MiniCluster({ nodes: 1, limits: { overlayBytesMax } })
+  const node = leader(cluster)
+  write(node, CHANGES)
+  cluster.run(1_000)
+  node.batchDelay = 1_000_000
+  const revision = revisionOf(cluster.ask(node, put('large', 'v'.repeat(0.6 * overlayBytesMax))))
+  cluster.ask(node, { kind: 'compact', revision, physical: false })
+  return { cluster, node, counts: node.state.groups.get(groupId(1))!.machine.shard!.counts }
+}
+
+t.test('while the store is behind, a compaction waits, but not for writes that keep it behind', async t => {
+  const { cluster, node, counts } = stalledStore()
+  cluster.run(1_000)
+  t.equal(counts.compactedVersions, 0)
+  write(node, 200)
+  cluster.run(1_000)
+  const removed = counts.compactedVersions
+  t.ok(removed >= 200 && removed < CHANGES, `${removed} versions removed`)
+  cluster.run(1_000)
+  t.equal(counts.compactedVersions, removed, 'and no more once the writes have ended')
 })

@@ -22,13 +22,14 @@ import { nextPace, type Pace } from './compactionPace.js'
 
 /**
  * Removing compacted history from the store, page by page, in the background, in one pass for all shards of the node. It
- * yields to everything else: one page at a time, and none while the overlay is half full.
+ * yields to everything else: one page at a time, and none while the overlay is half full. Heavy writes keep it that full for as
+ * long as they last, so they have to share the room.
  */
 export interface CompactionPass {
   busy: boolean
   /** Shards that have something to remove. */
   readonly groups: Set<Group>
-  /** Of the latest page; null between two compactions. */
+  /** Of the latest page, or of the first one while it waits. Null between two compactions. */
   pace: Pace | null
 }
 
@@ -69,17 +70,21 @@ const usableShard = (group: Group): Machine | null => (hasState(group) ? group.m
 export function driveCompactionPass(turn: Turn): void {
   const { compactionPass: pass, overlay, options } = turn.state
   if (pass.busy || pass.groups.size === 0) return
-  if (overlayBytes(overlay) * 2 > options.limits.overlayBytesMax) return
+  const pace = nextPace(turn, pass.pace)
+  if (overlayBytes(overlay) * 2 > options.limits.overlayBytesMax && !pace.isOvertaken) {
+    pass.pace ??= pace
+    return
+  }
   const groups = stillCompacting(turn.state)
-  pass.pace = groups.size === 0 ? null : nextPace(turn, pass.pace, [...groups.keys()])
-  if (pass.pace === null) return
+  pass.pace = groups.size === 0 ? null : pace
+  if (groups.size === 0) return
   const ids = [...groups.values()].map(({ id }) => id)
   pass.busy = true
   runTask(turn, {
     group: ids[0]!,
     groups: ids,
     view: null,
-    step: nextPage(groups, overlay, pass.pace.rows),
+    step: nextPage(groups, overlay, pace.rows),
     done: (later, written) => {
       pass.busy = false
       for (const shard of written) pageRemoved(later, groups.get(shard)!, shard)

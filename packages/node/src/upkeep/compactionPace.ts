@@ -1,4 +1,3 @@
-import type { Machine } from '@kvorum/machine'
 import { LIMITS, type Millis } from '@kvorum/model'
 import type { Turn } from '../state/state.js'
 
@@ -6,6 +5,8 @@ import type { Turn } from '../state/state.js'
 export interface Pace {
   /** A page is never shorter than usual, whatever this says. */
   readonly rows: number
+  /** Since the page before, clients have made more changes than a usual page removes. */
+  readonly isOvertaken: boolean
   readonly changes: number
   readonly reads: number
   /** When clients were last seen doing anything. */
@@ -21,15 +22,11 @@ const LEAD = 2
  * Requests wait for a page. So it is long only while there are none, or so many writes that the history would grow faster than short
  * pages remove it. `last` is null before the first page.
  */
-export function nextPace({ state, now }: Turn, last: Pace | null, shards: readonly Machine[]): Pace {
-  const changes = shards.reduce((sum, { counts }) => sum + counts.puts + counts.deletes, 0)
-  const reads = state.operations.ranges
+export function nextPace({ state, now }: Turn, last: Pace | null): Pace {
+  const { puts, deletes, ranges: reads } = state.operations
+  const changes = puts + deletes
   const activeAt = last !== null && changes === last.changes && reads === last.reads ? last.activeAt : now
-  const isQuiet = now - activeAt > state.options.heartbeatMs
-  return {
-    rows: isQuiet ? QUIET_ROWS : LEAD * (changes - (last?.changes ?? changes)),
-    changes,
-    reads,
-    activeAt,
-  }
+  const added = changes - (last?.changes ?? changes)
+  const rows = now - activeAt > state.options.heartbeatMs ? QUIET_ROWS : LEAD * added
+  return { rows, isOvertaken: added > LIMITS.pageRowsMax, changes, reads, activeAt }
 }
