@@ -59,42 +59,6 @@ t.test('scans between writes find the newest rows, whether the layer is searched
   )
 })
 
-t.test('scans within a table find its rows, wherever its highest key lies', async () => {
-  const table = fc.constantFrom('C', 'H', 'P')
-  const few = fc.array(fc.tuple(key, fc.option(fc.string())), { maxLength: 6 })
-  fc.assert(
-    fc.property(
-      fc.array(fc.tuple(few, table, key, fc.option(key)), { minLength: 30, maxLength: 30 }),
-      steps => {
-        const layer = new Layer()
-        const written: Row[] = []
-        for (const [more, first, from, to] of steps) {
-          const [gte, lt] = [
-            first + from,
-            to === null ? String.fromCharCode(first.charCodeAt(0) + 1) : first + to,
-          ]
-          written.push(...more)
-          const expected = inOrder(new Map(written.filter(([name]) => name >= gte && name < lt)))
-          deepStrictEqual(scan(write(layer, more), gte, lt), expected)
-        }
-      },
-    ),
-    SETTINGS,
-  )
-})
-
-t.test('a scan that stays ahead of the writes sorts nothing', async t => {
-  const layer = new Layer()
-  const runs = Array.from({ length: 20 }, (_, at) => {
-    write(layer, [
-      [`C${100 + at}`, null],
-      [`P${100 + at}`, ''],
-    ])
-    return layer.sorted(fromKeyString(`C${101 + at}`), fromKeyString('D'))
-  })
-  t.strictSame(runs.flat(), [])
-})
-
 t.test('one narrow scan does not sort a large layer; many do', async t => {
   const layer = write(
     new Layer(),

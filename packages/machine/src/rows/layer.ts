@@ -1,4 +1,4 @@
-import { assert, compareBytes, EMPTY, type StoreWrite, toKeyString } from '@kvorum/model'
+import { assert, type StoreWrite, toKeyString } from '@kvorum/model'
 import { type Keys, sortByKey } from './keyOrder.js'
 import { DELETED, growBlock, holdsAt } from './rowBytes.js'
 import { TABLES } from './rowKeys.js'
@@ -26,8 +26,6 @@ export class Layer implements Keys {
   #sortedRows = 0
   /** Scans that have searched the unsorted rows. */
   #searches = 0
-  /** By table: its highest key among the first `rows` rows. Only for tables that have been scanned. */
-  readonly #highest = new Map<number, { readonly key: Uint8Array; readonly rows: number }>()
 
   /** Copies the row and returns where it lies in `block`. `value` null: it is deleted. */
   put(key: Uint8Array, value: Uint8Array | null, hash: number): number {
@@ -140,8 +138,6 @@ export class Layer implements Keys {
    */
   sorted(gte: Uint8Array, lt: Uint8Array): readonly SortedRun[] {
     if (this.#sortedRows === this.size) return this.#runs
-    // A large delete or a compaction writes behind its own scan, so none of its pages needs a sort.
-    if (isInOneTable(gte, lt) && compareBytes(this.#highestOf(gte[0]!), gte) < 0) return []
     const searches = this.size - this.#sortedRows >= SEARCH_ROWS_MIN && this.#searches < SEARCHES_MAX
     const rows: number[] = []
     for (let row = this.#sortedRows; row < this.size; row++)
@@ -154,16 +150,6 @@ export class Layer implements Keys {
     this.#runs = withRun(this.#runs, run)
     this.#sortedRows = this.size
     return this.#runs
-  }
-
-  /** Empty if the table has no row here. */
-  #highestOf(table: number): Uint8Array {
-    const known = this.#highest.get(table)
-    let key = known?.key ?? EMPTY
-    for (let row = this.size - 1; row >= (known?.rows ?? 0); row--)
-      if (this.#fields[row * FIELDS + TABLE] === table && !this.#isBelow(row, key)) key = this.keyAt(row)
-    this.#highest.set(table, { key, rows: this.size })
-    return key
   }
 
   #isBelow(row: number, bound: Uint8Array): boolean {
@@ -215,9 +201,6 @@ export class Layer implements Keys {
 const isCurrent = (table: number): boolean => table === TABLES.current
 const isPast = (table: number): boolean => table === TABLES.past
 const isOther = (table: number): boolean => !isCurrent(table) && !isPast(table)
-
-const isInOneTable = (gte: Uint8Array, lt: Uint8Array): boolean =>
-  gte.length > 0 && (lt[0] === gte[0] || (lt.length === 1 && lt[0] === gte[0]! + 1))
 
 const SEARCH_ROWS_MIN = 128
 /** Together they cost less than one sort. */
