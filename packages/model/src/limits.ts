@@ -170,6 +170,11 @@ export const LIMITS = {
   pageBytesMax: 256 * KiB,
   /** Rows of a page, if most of them are only skipped. More would make a turn long. */
   skippedRowsMax: 1_024,
+  /**
+   * Keys that a delete removes in long pages; the rest goes in usual ones. On a slow machine, a million at that speed paused
+   * reads for seconds and took 100 MB more.
+   */
+  fastDeleteKeysMax: 250_000,
   /** Items that one step sorts. A long list in one piece would keep the node from its heartbeats. */
   sortStepItems: 2_048,
   /**

@@ -26,6 +26,7 @@ import {
   openCursor,
   stayAheadOfWrites,
   takeLongSteps,
+  takeShortStep,
 } from '../reads/visible.js'
 import { currentKey } from '../rows/rowKeys.js'
 import { NO_NEED, type Step } from '../rows/step.js'
@@ -214,7 +215,8 @@ function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpRep
     if (page === null) break
     // A large delete would fill the cache with rows that nobody will read again.
     bypassCache(cursor)
-    takeLongSteps(cursor, LIMITS.pageBytesMax)
+    if (deleted < LIMITS.fastDeleteKeysMax) takeLongSteps(cursor, LIMITS.pageBytesMax)
+    else takeShortStep(cursor, LIMITS.pageRowsMax)
     for (const old of page) {
       if (ownDeleted(run.own, old.key)) continue
       deleted++
