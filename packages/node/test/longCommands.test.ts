@@ -11,7 +11,8 @@ import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put, reply } from './requests.js'
 import { seen, told, watch } from './watching.js'
 
-const KEYS = 300
+/** A delete takes three pages for them: a usual one, and two long ones. */
+const KEYS = 700
 const BOUND = { longCommand: { rows: 100, bytes: 1_000_000 } }
 const DATA = 1 as GroupId
 
