@@ -115,11 +115,11 @@ type OlderWay =
   | { readonly by: 'secondPage'; readonly rest: KeyRange }
   | { readonly by: 'corrections'; readonly later: LaterChanges }
   | { readonly by: 'bothTables' }
-  | { readonly by: 'noNeed' }
+  | { readonly by: 'currentOnly' }
 
 const FIRST_PAGE: OlderWay = { by: 'firstPage' }
 const BOTH: OlderWay = { by: 'bothTables' }
-const NO_NEED: OlderWay = { by: 'noNeed' }
+const CURRENT_ONLY: OlderWay = { by: 'currentOnly' }
 
 /** `reverse` walks only where no history is asked; see `canWalkBack`. */
 export function openCursor(range: KeyRange, revision: Revision, reverse = false): KeyCursor {
@@ -152,7 +152,7 @@ export function bypassCache(cursor: KeyCursor): void {
  * the view says so once the command is long.
  */
 export function stayAheadOfWrites(view: View, cursor: KeyCursor): void {
-  if (!mustAskPast(view, cursor.revision)) cursor.older = NO_NEED
+  if (!mustAskPast(view, cursor.revision)) cursor.older = CURRENT_ONLY
 }
 
 /** For a walk that is known to be long: larger steps, of `bytes` each. */
@@ -196,7 +196,8 @@ function* onlyKey(view: View, cursor: KeyCursor): Step<KeyValue[]> {
 export function* nextPage(view: View, cursor: KeyCursor): Step<KeyValue[] | null> {
   if (cursor.done) return null
   if (cursor.point) return yield* onlyKey(view, cursor)
-  if (cursor.older !== NO_NEED && mustAskPast(view, cursor.revision)) return yield* nextOlder(view, cursor)
+  if (cursor.older !== CURRENT_ONLY && mustAskPast(view, cursor.revision))
+    return yield* nextOlder(view, cursor)
   const page = (yield* scanRows(view, [cursor.current!]))[0]!
   passCurrent(cursor, page.next)
   return currentAt(view, page.rows, cursor.revision)

@@ -353,8 +353,8 @@ export const MUTANTS: readonly Mutant[] = [
     title:
       'a long delete that is applied again after a restart overlooks the keys that it had already deleted',
     file: 'machine/dist/reads/visible.js',
-    text: 'if (!mustAskPast(view, cursor.revision))\n        cursor.older = NO_NEED;',
-    replacement: 'cursor.older = NO_NEED;',
+    text: 'if (!mustAskPast(view, cursor.revision))\n        cursor.older = CURRENT_ONLY;',
+    replacement: 'cursor.older = CURRENT_ONLY;',
     profile: 'longWalks',
     draw: 16,
     seeds: [9],
