@@ -20,6 +20,7 @@ import { chargeOf } from '../reads/answer.js'
 import { checkRevision, readRangeOp, type RangeSource } from '../reads/rangeRead.js'
 import {
   bypassCache,
+  type KeyCursor,
   lookup,
   lookupNow,
   nextPage,
@@ -213,10 +214,7 @@ function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpRep
   for (;;) {
     const page = yield* nextPage(run.source.view, cursor)
     if (page === null) break
-    // A large delete would fill the cache with rows that nobody will read again.
-    bypassCache(cursor)
-    if (deleted < LIMITS.fastDeleteKeysMax) takeLongSteps(cursor, LIMITS.pageBytesMax)
-    else takeShortStep(cursor, LIMITS.pageRowsMax)
+    if (!cursor.done) planNextPage(cursor, deleted)
     for (const old of page) {
       if (ownDeleted(run.own, old.key)) continue
       deleted++
@@ -234,6 +232,13 @@ function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpRep
   }
   addOwnDelete(run.own, op.range)
   return ok({ kind: 'delete', deleted, prevs })
+}
+
+function planNextPage(cursor: KeyCursor, deleted: number): void {
+  // A large delete would fill the cache with rows that nobody will read again.
+  bypassCache(cursor)
+  if (deleted < LIMITS.fastDeleteKeysMax) takeLongSteps(cursor, LIMITS.pageBytesMax)
+  else takeShortStep(cursor, LIMITS.pageRowsMax)
 }
 
 /**
