@@ -11,7 +11,7 @@ export const withShortPages = (
   pages: pages.map((page, at) => (scans[at]!.cached === true ? cutShort(page, random) : page)),
 })
 
-/** As if some rows were large. Runs are too small to fill the long pages of deletes, compactions, hashes and backups. */
+/** As if some rows were large. Runs are too small to fill the long pages of deletes, compactions and backups. */
 export const withFewRows = ({ values, pages }: StoreAnswer, random: Random): StoreAnswer => ({
   values,
   pages: pages.map(page => {
