@@ -27,7 +27,7 @@ export { GROUP_ROW_KINDS, groupKey, leaseKey, ROW_TABLES, TABLES, userKeyOf } fr
 export { nextSlice } from './rows/slices.js'
 export { sortInSteps } from './rows/sortInSteps.js'
 export { stopRows } from './rows/stopRows.js'
-export { runStep, type Step } from './rows/step.js'
+export { NEED_ROOM, NO_NEED, runStep, type Step } from './rows/step.js'
 export type { Prefetched } from './rows/view.js'
 
 export {

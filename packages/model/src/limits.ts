@@ -170,11 +170,6 @@ export const LIMITS = {
   pageBytesMax: 256 * KiB,
   /** Rows of a page, if most of them are only skipped. More would make a turn long. */
   skippedRowsMax: 1_024,
-  /**
-   * Keys that a delete removes in long pages; the rest goes in usual ones. On a slow machine, a million at that speed paused
-   * reads for seconds and took 100 MB more.
-   */
-  fastDeleteKeysMax: 250_000,
   /** Items that one step sorts. A long list in one piece would keep the node from its heartbeats. */
   sortStepItems: 2_048,
   /**
@@ -184,7 +179,7 @@ export const LIMITS = {
    */
   longCommandRows: 2_048,
   longCommandBytes: 4 * MiB,
-  /** Writes kept in memory in front of the state store; beyond it applying waits for the disk. */
+  /** Writes kept in memory in front of the state store; beyond it applying waits for the disk. Bulk work waits at half. */
   overlayBytesMax: 16 * MiB,
   /** Current versions that are kept in memory, so that the next write or read of them needs no fetch. */
   rowCacheBytes: 48 * MiB,

@@ -29,6 +29,7 @@ import { createSeen } from './state/headers.js'
 import { firstIdOf } from './state/startIds.js'
 import { type Group, type NodeState, type Turn } from './state/state.js'
 import type { Bootstrap, NodeInitial, NodeOptions } from './state/types.js'
+import { createBulkWrites } from './store/bulkWrites.js'
 import { createDiskRoom } from './store/diskRoom.js'
 import { createFlushing, isWhole } from './store/flush.js'
 import { runTask } from './store/tasks.js'
@@ -74,6 +75,7 @@ export function createNode(options: NodeOptions, initial: NodeInitial): NodeStat
     unplaced: [],
     overlay: createOverlay(LIMITS.rowCacheBytes, options.limits.lineKeysMin),
     flushing: createFlushing(),
+    bulkWrites: createBulkWrites(),
     persisting: createPersisting(),
     diskRoom: createDiskRoom(),
     timers: createTimers(),

@@ -32,7 +32,7 @@ export function* endLease(entry: EntryWrites, view: View, id: LeaseId): Step<() 
     if (page === null) break
     for (const old of page) writeDelete(entry, 0, old)
     machine.counts.deletes += page.length
-    if (isFull(entry)) spill(entry)
+    if (isFull(entry)) yield* spill(entry)
   }
   const lease = machine.leases.get(id)
   if (lease !== undefined) {

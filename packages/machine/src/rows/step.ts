@@ -8,6 +8,9 @@ export type Step<Result> = Generator<StoreNeed, Result, StoreAnswer>
 
 export const NO_NEED: StoreNeed = { gets: [], scans: [] }
 
+/** A pause after many rows went into the overlay. An owner that flushes it may wait for the store before it goes on. */
+export const NEED_ROOM: StoreNeed = { gets: [], scans: [] }
+
 /** Runs a step to its end against something that answers at once. */
 export function runStep<Result>(step: Step<Result>, answer: (need: StoreNeed) => StoreAnswer): Result {
   let state = step.next()

@@ -10,6 +10,7 @@ import {
 import { type Overlay, overlayPut, overlayPutLate } from '../rows/overlay.js'
 import { encodeCurrent, encodeHistory, encodePast, encodeTombstone } from '../rows/record.js'
 import { attachmentKey, currentKey, groupKey, historyKey, pastKey } from '../rows/rowKeys.js'
+import { NEED_ROOM, type Step } from '../rows/step.js'
 import { applyingRow, metaRow } from './groupRows.js'
 import type { Machine } from './machine.js'
 import { versionCharge } from './quota.js'
@@ -78,9 +79,10 @@ export const isFull = ({ machine, changed, pending, pendingBytes }: EntryWrites)
   changed && (pendingBytes > machine.longCommand.bytes || pending.length > machine.longCommand.rows)
 
 /** Lets the writes so far go, which makes the command a long one: from here on it must not be refused. */
-export function spill(entry: EntryWrites): void {
+export function* spill(entry: EntryWrites): Step<void> {
   becomeLong(entry)
   flushPending(entry)
+  yield NEED_ROOM
 }
 
 /** The last writes stay: a lease that ends is needed until the command is shown, to carry it out again. */

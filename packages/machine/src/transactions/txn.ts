@@ -27,7 +27,6 @@ import {
   openCursor,
   stayAheadOfWrites,
   takeLongSteps,
-  takeShortStep,
 } from '../reads/visible.js'
 import { currentKey } from '../rows/rowKeys.js'
 import { NO_NEED, type Step } from '../rows/step.js'
@@ -214,7 +213,7 @@ function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpRep
   for (;;) {
     const page = yield* nextPage(run.source.view, cursor)
     if (page === null) break
-    if (!cursor.done) planNextPage(cursor, deleted)
+    if (!cursor.done) planNextPage(cursor)
     for (const old of page) {
       if (ownDeleted(run.own, old.key)) continue
       deleted++
@@ -234,11 +233,10 @@ function* runDelete(run: Run, op: DeleteOp, position: number): Step<Result<OpRep
   return ok({ kind: 'delete', deleted, prevs })
 }
 
-function planNextPage(cursor: KeyCursor, deleted: number): void {
+function planNextPage(cursor: KeyCursor): void {
   // A large delete would fill the cache with rows that nobody will read again.
   bypassCache(cursor)
-  if (deleted < LIMITS.fastDeleteKeysMax) takeLongSteps(cursor, LIMITS.pageBytesMax)
-  else takeShortStep(cursor, LIMITS.pageRowsMax)
+  takeLongSteps(cursor, LIMITS.pageBytesMax)
 }
 
 /**
@@ -252,7 +250,7 @@ function* letGo(run: Run, entry: EntryWrites): Step<ReturnType<typeof refuse> | 
     const reply = yield* runPlan(measured, run.plan)
     if (!reply.ok) return reply
   }
-  spill(entry)
+  yield* spill(entry)
   return null
 }
 

@@ -49,6 +49,7 @@ import type { Balancing } from '../shards/balanceView.js'
 import type { Demand } from '../shards/demand.js'
 import type { ShardLoads } from '../shards/shardLoads.js'
 import type { UnderWay } from '../shards/shardOperations.js'
+import type { BulkWrites } from '../store/bulkWrites.js'
 import type { ClearingPass } from '../store/clearRows.js'
 import type { DiskRoom } from '../store/diskRoom.js'
 import type { Flushing } from '../store/flush.js'
@@ -115,6 +116,7 @@ export interface NodeState {
   // store
   readonly overlay: Overlay
   readonly flushing: Flushing
+  readonly bulkWrites: BulkWrites
   /** Rows may be missing in the state store without a trace: what it loads is looked through first. */
   readonly storeInDoubt: boolean
   readonly diskRoom: DiskRoom

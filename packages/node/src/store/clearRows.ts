@@ -16,10 +16,12 @@ import {
   clearScans,
   inAnySnapshot,
   isWalked,
+  NEED_ROOM,
   overlayPut,
   pageRowsOf,
   walkOn,
   type ShardWalk,
+  type Step,
 } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
 import { runTask, type Work } from './tasks.js'
@@ -103,17 +105,23 @@ function deleteRows(turn: Turn, clearings: readonly Clearing[], rows: readonly S
   for (const clearing of clearings) clearing.cleared(turn)
 }
 
-function read<Value>(turn: Turn, step: Work<Value>['step'], done: Work<Value>['done']): void {
+function read<Value>(turn: Turn, step: Step<Value>, done: Work<Value>['done']): void {
   // No group can end it for the others: each says itself whether it goes on.
   runTask(turn, {
     group: META_GROUP,
     groups: [],
     view: null,
-    step,
+    step: afterRoom(step),
     done,
     failed: () => undefined,
     holdsLayers: true,
   })
+}
+
+/** The page before has just been deleted. */
+function* afterRoom<Value>(step: Step<Value>): Step<Value> {
+  yield NEED_ROOM
+  return yield* step
 }
 
 /** What is left of a scan when the rows from `gte` up to `lt` have been seen. */

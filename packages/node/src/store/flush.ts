@@ -3,6 +3,7 @@ import { overlayBytes, overlayDrop, overlayFreeze } from '@kvorum/machine'
 import { isCrowded } from '../consensus/beatOutbox.js'
 import { isIdle } from '../state/idle.js'
 import { takeId, type Group, type NodeState, type Turn } from '../state/state.js'
+import { resumeBulkWrites } from './bulkWrites.js'
 import { holdForFoundings } from './foundings.js'
 import { purge, wantsPurge } from './purge.js'
 import { oldestHold } from './tasks.js'
@@ -168,6 +169,7 @@ function dropStored(turn: Turn): void {
   if (free.length === 0) return
   const wasFull = overlayBytes(overlay) > turn.state.options.limits.overlayBytesMax
   for (const { layer } of free) overlayDrop(overlay, layer)
+  resumeBulkWrites(turn)
   // Applying may have waited for room in the overlay, and there is some only now.
   const crowded = isCrowded(turn.state)
   const woken = [...turn.state.groups.values()].filter(

@@ -1,7 +1,8 @@
-import { CorruptRecordError, userKeyOf } from '@kvorum/machine'
+import { CorruptRecordError, NEED_ROOM, userKeyOf } from '@kvorum/machine'
 import { META_GROUP, rangeContains, type GroupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import { takeId, type Turn } from '../state/state.js'
 import type { FetchOrder } from '../state/types.js'
+import { noteBulkWrite } from './bulkWrites.js'
 import { quarantine } from './quarantine.js'
 
 /**
@@ -21,7 +22,7 @@ export interface Work<Value> {
   readonly order?: (turn: Turn, fetch: FetchOrder) => void
   /** Sees the rows of every fetch before the work does, and before `isOver` is asked. */
   readonly fetched?: (turn: Turn, answer: StoreAnswer) => void
-  /** Called whenever the work begins to wait for rows. */
+  /** Called whenever the work begins to wait, for rows or for room in the overlay. */
   readonly paused?: (turn: Turn) => void
   /** Whether nobody wants its value any more: then it ends at the next rows, as if it had failed. */
   readonly isOver?: () => boolean
@@ -81,20 +82,38 @@ function resume<Value>(turn: Turn, work: Work<Value>, answer: StoreAnswer): void
     work.done(turn, result.value)
     return
   }
-  const id = takeId(turn.state)
-  turn.state.tasks.set(id, {
+  if (result.value !== NEED_ROOM) awaitRows(turn, work, result.value)
+  else if (noteBulkWrite(turn.state)) resume(turn, work, NO_ROWS)
+  else awaitRoom(turn, work)
+}
+
+const NO_ROWS: StoreAnswer = { values: [], pages: [] }
+
+function awaitRows<Value>(turn: Turn, work: Work<Value>, need: StoreNeed): void {
+  const fetch = { id: addTask(turn, work, work.holdsLayers), need, view: work.view }
+  if (work.order === undefined) turn.out.fetch.push(fetch)
+  else work.order(turn, fetch)
+  work.paused?.(turn)
+}
+
+/** It holds no layers meanwhile: it waits for them to go. */
+function awaitRoom<Value>(turn: Turn, work: Work<Value>): void {
+  turn.state.bulkWrites.waiting.push(addTask(turn, work, false))
+  work.paused?.(turn)
+}
+
+function addTask<Value>({ state }: Turn, work: Work<Value>, holdsLayers: boolean): number {
+  const id = takeId(state)
+  state.tasks.set(id, {
     groups: work.groups ?? [work.group],
-    holdsLayers: work.holdsLayers,
+    holdsLayers,
     resume: (later, rows) => {
       work.fetched?.(later, rows)
       resume(later, work, rows)
     },
     drop: later => drop(later, work),
   })
-  const fetch = { id, need: result.value, view: work.view }
-  if (work.order === undefined) turn.out.fetch.push(fetch)
-  else work.order(turn, fetch)
-  work.paused?.(turn)
+  return id
 }
 
 /** Whose row it is; of a row that does not say, anybody's who is being read. */
