@@ -20,6 +20,7 @@ const LEASE = leaseId(7n)
 const MANY: KeyRange = { start: utf8(''), end: utf8('m') }
 const OTHERS: KeyRange = { start: utf8('m'), end: null }
 const FIRST = groupId(1)
+const SECOND = groupId(2)
 const FOR_LONG = 2_000
 
 const write = (op: Parameters<typeof encodeShardCommand>[0], range: KeyRange): ClientRequest => ({
@@ -81,20 +82,31 @@ t.test('writes that keep the overlay full do not starve a long delete', async t 
   t.ok(most < 2 * OVERLAY_BYTES, `${most} bytes at most`)
 })
 
-t.test('clearing a shard for a snapshot waits for a stalled store', async t => {
-  const { cluster, node } = filled(3, { snapshotEntries: 10, catchUpEntries: 5 })
-  const member = cluster.nodes.find(one => one !== node)!
-  member.kill()
-  cluster.run(1_000)
-  for (let round = 0; round < 40; round++) cluster.ask(node, put('key0', `${round}`))
-  cluster.run(100)
-  member.restart()
-  const shard = () => member.state.groups.get(FIRST)
-  cluster.until(() => shard()?.installing?.phase === 'clearing' && member.state.overlay.activeBytes > 1_000)
-  member.batchDelay = FOR_LONG
-  cluster.run(FOR_LONG / 4)
-  t.ok(overlayBytes(member.state.overlay) <= OVERLAY_BYTES, 'memory is within its limit')
-  member.batchDelay = 1
-  cluster.until(() => shard()?.installing === null && shard()?.machine.installing === false)
-  t.equal(shard()!.machine.shard!.keys, KEYS)
-})
+for (const phase of ['clearing', 'pulling'])
+  t.test(
+    `${phase} for a snapshot waits for a stalled store, and leaves room for the other shards`,
+    async t => {
+      const { cluster, node } = filled(3, {
+        snapshotEntries: 10,
+        catchUpEntries: 5,
+        snapshotChunkBytes: 50_000,
+      })
+      const member = cluster.nodes.find(one => one !== node)!
+      member.kill()
+      cluster.run(1_000)
+      for (let round = 0; round < 40; round++) cluster.ask(node, put('key0', `${round}`))
+      cluster.run(100)
+      member.restart()
+      const shard = () => member.state.groups.get(FIRST)
+      cluster.until(() => shard()?.installing?.phase === phase && member.state.overlay.activeBytes > 1_000)
+      member.batchDelay = FOR_LONG
+      cluster.run(FOR_LONG / 4)
+      t.ok(overlayBytes(member.state.overlay) <= OVERLAY_BYTES, 'memory is within its limit')
+      cluster.ask(node, put('other', 'v'))
+      const other = member.state.groups.get(SECOND)!.machine.shard!
+      cluster.until(() => other.keys === 1, 100)
+      member.batchDelay = 1
+      cluster.until(() => shard()?.installing === null && shard()?.machine.installing === false)
+      t.equal(shard()!.machine.shard!.keys, KEYS)
+    },
+  )

@@ -16,7 +16,6 @@ import {
   checkRow,
   CorruptRecordError,
   finishInstall as unmarkInstalling,
-  overlayBytes,
   overlayPut,
   unmarkRetired,
 } from '@kvorum/machine'
@@ -33,6 +32,7 @@ import { forgetState, hasState, keepFoundings, loadGroup } from '../state/groupM
 import { isArriving, leaderNode, metaOf, nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
+import { mayWriteBulk, noteBulkWrite } from '../store/bulkWrites.js'
 import { clearRows } from '../store/clearRows.js'
 import { afterNextSync, isWhole } from '../store/flush.js'
 import { dropTasks, runTask } from '../store/tasks.js'
@@ -209,7 +209,7 @@ export function driveInstall(turn: Turn, group: Group): void {
   if (installing === null) return
   const due = !installing.asked || turn.now - installing.askedAt > REPEAT_MS
   if (installing.phase === 'pulling' && due) {
-    if (overlayBytes(turn.state.overlay) > turn.state.options.limits.overlayBytesMax) return
+    if (!mayWriteBulk(turn.state)) return
     if (!installing.asked) installing.lastHeardAt = turn.now
     installing.asked = true
     installing.askedAt = turn.now
@@ -260,7 +260,7 @@ export function receiveChunk(
   installing.meta = chunk.meta
   installing.lastHeardAt = turn.now
   if (group.machine.kind === 'meta') installing.rows.push(...chunk.rows)
-  else for (const row of chunk.rows) overlayPut(turn.state.overlay, row)
+  else writeRows(turn.state, chunk.rows)
   if (!chunk.done) {
     driveInstall(turn, group)
     return
@@ -272,6 +272,11 @@ export function receiveChunk(
   }
   for (const row of unmarkInstalling(group.id)) overlayPut(turn.state.overlay, row)
   afterNextSync(turn, later => loadInstalled(later, group, installing, chunk.meta!))
+}
+
+function writeRows(state: NodeState, rows: readonly StoreRow[]): void {
+  for (const row of rows) overlayPut(state.overlay, row)
+  noteBulkWrite(state)
 }
 
 /** A sender may not know that its own rows are damaged. */

@@ -2,7 +2,7 @@ import { NO_NEED, type Overlay } from '@kvorum/machine'
 import type { NodeState, Turn } from '../state/state.js'
 
 /**
- * A long command, or the clearing of a shard, can write any number of rows, and faster than the store takes them. Such bulk work
+ * A long command, a snapshot or the clearing of a shard can write any number of rows, and faster than the store takes them. Such bulk work
  * waits while the frozen layers that it wrote to fill half of the overlay. The other half keeps the node's groups applying.
  * Layers without bulk writes do not count, so busy groups cannot hold it up for ever.
  */
@@ -15,23 +15,21 @@ export interface BulkWrites {
 
 export const createBulkWrites = (): BulkWrites => ({ layers: [], waiting: [] })
 
-/** Bulk work has written to the active layer. Returns whether it may go on. */
-export function noteBulkWrite(state: NodeState): boolean {
-  const { bulkWrites, overlay } = state
+/** Bulk work has written to the active layer. */
+export function noteBulkWrite({ bulkWrites, overlay }: NodeState): void {
   if (bulkWrites.layers.at(-1) !== overlay.activeId) bulkWrites.layers.push(overlay.activeId)
-  return hasRoom(state)
 }
 
 /** Layers have left the overlay. If that is enough, the waiting tasks go on in the next turn. */
 export function resumeBulkWrites({ state, out }: Turn): void {
   const { bulkWrites, overlay } = state
   bulkWrites.layers = bulkWrites.layers.filter(id => id > overlay.dropped)
-  if (!hasRoom(state)) return
+  if (!mayWriteBulk(state)) return
   for (const id of bulkWrites.waiting) out.fetch.push({ id, need: NO_NEED, view: null })
   bulkWrites.waiting = []
 }
 
-const hasRoom = ({ bulkWrites, overlay, options }: NodeState): boolean =>
+export const mayWriteBulk = ({ bulkWrites, overlay, options }: NodeState): boolean =>
   2 * frozenBytesOf(overlay, bulkWrites.layers) <= options.limits.overlayBytesMax
 
 const frozenBytesOf = ({ frozen }: Overlay, layers: readonly number[]): number =>

@@ -2,7 +2,7 @@ import { CorruptRecordError, NEED_ROOM, userKeyOf } from '@kvorum/machine'
 import { META_GROUP, rangeContains, type GroupId, type StoreAnswer, type StoreNeed } from '@kvorum/model'
 import { takeId, type Turn } from '../state/state.js'
 import type { FetchOrder } from '../state/types.js'
-import { noteBulkWrite } from './bulkWrites.js'
+import { mayWriteBulk, noteBulkWrite } from './bulkWrites.js'
 import { quarantine } from './quarantine.js'
 
 /**
@@ -82,9 +82,8 @@ function resume<Value>(turn: Turn, work: Work<Value>, answer: StoreAnswer): void
     work.done(turn, result.value)
     return
   }
-  if (result.value !== NEED_ROOM) awaitRows(turn, work, result.value)
-  else if (noteBulkWrite(turn.state)) resume(turn, work, NO_ROWS)
-  else awaitRoom(turn, work)
+  if (result.value === NEED_ROOM) awaitRoom(turn, work)
+  else awaitRows(turn, work, result.value)
 }
 
 const NO_ROWS: StoreAnswer = { values: [], pages: [] }
@@ -96,8 +95,13 @@ function awaitRows<Value>(turn: Turn, work: Work<Value>, need: StoreNeed): void 
   work.paused?.(turn)
 }
 
-/** It holds no layers meanwhile: it waits for them to go. */
+/** If it has to wait, it holds no layers: it waits for them to go. */
 function awaitRoom<Value>(turn: Turn, work: Work<Value>): void {
+  noteBulkWrite(turn.state)
+  if (mayWriteBulk(turn.state)) {
+    resume(turn, work, NO_ROWS)
+    return
+  }
   turn.state.bulkWrites.waiting.push(addTask(turn, work, false))
   work.paused?.(turn)
 }
