@@ -1,36 +1,37 @@
+import { deepStrictEqual, equal } from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { hashOf } from '#src/rows/rowBytes.js'
-import { sortByKey } from '#src/rows/keyOrder.js'
+import { compareRows, sortByKey } from '#src/rows/keyOrder.js'
 import { Layer } from '#src/rows/layer.js'
 
 const hex = (key: Uint8Array): string => Buffer.from(key).toString('hex')
 
-const keys = fc.uniqueArray(
+const keys = fc.array(
   fc.oneof(
     fc.uint8Array({ maxLength: 12 }),
+    fc.array(fc.constantFrom(0, 0, 0, 1, 0xff), { maxLength: 11 }).map(bytes => Buffer.from(bytes)),
     fc.nat(99_999).map(number => Buffer.from(`registry/pods/${number}`)),
     fc.nat(300).map(number => Buffer.from(`same beginning, then ${'x'.repeat(number % 40)}${number}`)),
+    fc.nat(30).map(number => Buffer.from(`${number % 2}${'long'.repeat(50)}${number}`)),
   ),
-  { maxLength: 400, selector: hex },
+  { maxLength: 600, size: 'max' },
 )
 
-/** Fewer than this that begin alike may stay in the order in which they were written. */
-const ALIKE = 32
-
-t.test('every row is near its place', t => {
+t.test('rows are compared and sorted by their bytes, and equal ones keep their order', t => {
   const property = fc.property(keys, list => {
     const layer = new Layer()
-    for (const key of list) layer.put(key, null, hashOf(key, 0, key.length))
+    for (const key of list) layer.put(key, Buffer.of(1), hashOf(key, 0, key.length))
     const rows = Uint32Array.from(list.keys())
     sortByKey(layer, rows)
-    const places = new Map(
-      [...list].sort((a, b) => Buffer.compare(a, b)).map((key, place) => [hex(key), place]),
+    deepStrictEqual(
+      [...rows],
+      [...list.keys()].sort((a, b) => Buffer.compare(list[a]!, list[b]!)),
     )
-    const found = [...rows].map(row => places.get(hex(list[row]!))!)
-    return new Set(found).size === list.length && found.every((place, at) => Math.abs(place - at) < ALIKE)
+    for (let row = 1; row < list.length; row++)
+      equal(Math.sign(compareRows(layer, row - 1, layer, row)), Buffer.compare(list[row - 1]!, list[row]!))
   })
-  fc.assert(property, { seed: 11, numRuns: 300 })
+  fc.assert(property, { seed: 11, numRuns: 200 })
   t.end()
 })
 

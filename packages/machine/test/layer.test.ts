@@ -3,8 +3,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { fromKeyString, type StoreWrite, toKeyString } from '@kvorum/model'
 import { Layer } from '#src/rows/layer.js'
+import { mergePage } from '#src/rows/mergePage.js'
 import { hashOf } from '#src/rows/rowBytes.js'
-import { RunScan } from '#src/rows/runScan.js'
 
 type Row = [key: string, value: string | null]
 
@@ -23,16 +23,10 @@ function write(layer: Layer, all: readonly Row[]): Layer {
   return layer
 }
 
-function scan(layer: Layer, gte: string, lt: string): Row[] {
-  const found: Row[] = []
-  for (const run of layer.sorted(fromKeyString(gte), fromKeyString(lt)).toReversed())
-    for (
-      const at = new RunScan({ layer, size: layer.size }, run, gte, lt, false);
-      at.key !== null;
-      at.advance()
-    )
-      found.push(rowOf(at.write))
-  return inOrder(new Map(found))
+function scan(layer: Layer, from: string, to: string, reverse: boolean): Row[] {
+  const [gte, lt] = [fromKeyString(from), fromKeyString(to)]
+  const all = { gte, lt, reverse, values: true, rowsMax: Infinity, bytesMax: Infinity }
+  return mergePage([{ layer, size: layer.size }], all, { rows: [], more: false }).rows.map(rowOf)
 }
 
 t.test('the store gets the newest row of every key, once', async () => {
@@ -44,7 +38,7 @@ t.test('the store gets the newest row of every key, once', async () => {
   )
 })
 
-t.test('scans between writes find the newest rows, whether the layer is searched or sorted', async () => {
+t.test('scans between writes find the newest rows, in both directions', async () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(rows, key, key), { minLength: 12, maxLength: 12 }), steps => {
       const layer = new Layer()
@@ -52,20 +46,23 @@ t.test('scans between writes find the newest rows, whether the layer is searched
       for (const [more, gte, lt] of steps) {
         written.push(...more)
         const expected = inOrder(new Map(written.filter(([name]) => name >= gte && name < lt)))
-        deepStrictEqual(scan(write(layer, more), gte, lt), expected)
+        const present = expected.filter(([, value]) => value !== null)
+        deepStrictEqual(scan(write(layer, more), gte, lt, false), present)
+        deepStrictEqual(scan(layer, gte, lt, true), present.toReversed())
       }
     }),
     SETTINGS,
   )
 })
 
-t.test('one narrow scan does not sort a large layer; many do', async t => {
+t.test('a scan sorts only the table that it reads', async t => {
   const layer = write(
     new Layer(),
-    Array.from({ length: 1000 }, (_, at): Row => [`C${1000 + at}`, '']),
+    Array.from({ length: 300 }, (_, at): Row => [`${'CDP'[at % 3]}${at}`, '']),
   )
-  const sortedRows = (): number =>
-    layer.sorted(fromKeyString('C1010'), fromKeyString('C1020')).flatMap(run => run.rows).length
-  const counts = Array.from({ length: 20 }, sortedRows)
-  t.strictSame([counts[0], counts.at(-1)], [10, 1000])
+  const runs = layer.sorted(fromKeyString('C1'), fromKeyString('D'))
+  t.strictSame(
+    runs.map(run => run.length),
+    [100],
+  )
 })

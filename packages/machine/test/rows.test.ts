@@ -130,7 +130,7 @@ t.test('scans between writes see the newest rows, and a layer keeps few runs for
       .join()
   let earlier = { layers: overlaySnapshot(overlay).layers, wanted: '' }
   for (let i = 0; i < 1000; i++) {
-    const key = String(10 + random.below(60))
+    const key = `C${10 + random.below(60)}`
     const isDeleted = random.chance(0.3)
     overlayPut(overlay, { key: utf8(key), value: isDeleted ? null : utf8(String(i)) })
     if (isDeleted) rows.delete(key)

@@ -1,8 +1,8 @@
-import { assert, type StoreWrite, toKeyString } from '@kvorum/model'
-import { type Keys, sortByKey } from './keyOrder.js'
+import { assert, type StoreWrite } from '@kvorum/model'
+import { compareRows, type Keys, sortByKey } from './keyOrder.js'
 import { DELETED, growBlock, holdsAt } from './rowBytes.js'
 import { TABLES } from './rowKeys.js'
-import { type SortedRun, sortRun, withRun } from './sortedRuns.js'
+import { type SortedRun, SortedRuns } from './sortedRuns.js'
 
 /**
  * Rows in the order in which they were written, newer ones in front of older ones of the same key. Thousands are written a
@@ -22,10 +22,8 @@ export class Layer implements Keys {
   #heads = new Uint32Array(ROWS_MIN)
   /** 1: there is a newer row of the same key. */
   #old = new Uint8Array(ROWS_MIN)
-  #runs: readonly SortedRun[] = []
-  #sortedRows = 0
-  /** Scans that have searched the unsorted rows. */
-  #searches = 0
+  /** Most layers never see a scan. */
+  #runs: SortedRuns | null = null
 
   /** Copies the row and returns where it lies in `block`. `value` null: it is deleted. */
   put(key: Uint8Array, value: Uint8Array | null, hash: number): number {
@@ -132,33 +130,15 @@ export class Layer implements Keys {
     return rows.subarray(0, count)
   }
 
-  /**
-   * For a scan: at least the rows from `gte` up to `lt`, in the order of their keys. What was written since the last sort is sorted
-   * now. If that is much, the first few scans only pick out their own rows: most layers never see another.
-   */
+  /** For a scan: at least the rows from `gte` up to `lt`, in the order of their keys. */
   sorted(gte: Uint8Array, lt: Uint8Array): readonly SortedRun[] {
-    if (this.#sortedRows === this.size) return this.#runs
-    const searches = this.size - this.#sortedRows >= SEARCH_ROWS_MIN && this.#searches < SEARCHES_MAX
-    const rows: number[] = []
-    for (let row = this.#sortedRows; row < this.size; row++)
-      if (!searches || (!this.#isBelow(row, gte) && this.#isBelow(row, lt))) rows.push(row)
-    const run = sortRun(rows, row => toKeyString(this.keyAt(row)))
-    if (searches) {
-      this.#searches += rows.length < SEARCH_ROWS_MIN ? 1 : SEARCHES_MAX
-      return [run, ...this.#runs]
-    }
-    this.#runs = withRun(this.#runs, run)
-    this.#sortedRows = this.size
-    return this.#runs
+    this.#runs ??= new SortedRuns(this)
+    return this.#runs.covering(this.size, gte, lt)
   }
 
-  #isBelow(row: number, bound: Uint8Array): boolean {
-    const bytes = this.bytesOf(row)
-    const start = this.startOf(row)
-    const length = this.endOf(row) - start
-    for (let at = 0; at < length && at < bound.length; at++)
-      if (bytes[start + at] !== bound[at]) return bytes[start + at]! < bound[at]!
-    return length < bound.length
+  haveSameKey(a: number, b: number): boolean {
+    const fields = this.#fields
+    return fields[a * FIELDS + HASH] === fields[b * FIELDS + HASH] && compareRows(this, a, this, b) === 0
   }
 
   /** The row that was written at `free`: a key with this hash, and its value behind it. */
@@ -201,10 +181,6 @@ export class Layer implements Keys {
 const isCurrent = (table: number): boolean => table === TABLES.current
 const isPast = (table: number): boolean => table === TABLES.past
 const isOther = (table: number): boolean => !isCurrent(table) && !isPast(table)
-
-const SEARCH_ROWS_MIN = 128
-/** Together they cost less than one sort. */
-const SEARCHES_MAX = 8
 
 /** A power of two, as the buckets are found by a mask. */
 const ROWS_MIN = 32

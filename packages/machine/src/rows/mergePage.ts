@@ -1,12 +1,4 @@
-import {
-  compareBytes,
-  fromKeyString,
-  type StorePage,
-  type StoreRow,
-  type StoreScan,
-  type StoreWrite,
-  toKeyString,
-} from '@kvorum/model'
+import { compareBytes, type StorePage, type StoreRow, type StoreScan, type StoreWrite } from '@kvorum/model'
 import type { LayerView } from './layer.js'
 import { RunScan } from './runScan.js'
 
@@ -20,20 +12,13 @@ export interface MergedPage {
   readonly next: Uint8Array | null
 }
 
-/** What one page knows: every row between the scan's start and `end`. */
-interface Covered {
-  readonly end: string
-  readonly next: Uint8Array | null
-}
-
 export function mergePage(layers: readonly LayerView[], scan: StoreScan, page: StorePage): MergedPage {
   const last = page.more ? page.rows[page.rows.length - 1] : undefined
   const next = last === undefined ? null : afterRow(scan, last.key)
   if (layers.length === 0) return { rows: page.rows, next }
-  const end = next ?? (scan.reverse ? scan.gte : scan.lt)
-  const overrides = collect(layers, scan, { end: toKeyString(end), next })
-  if (overrides.writes.length === 0 && overrides.covered.next === next) return { rows: page.rows, next }
-  return scan.reverse ? mergeReverse(scan, page, overrides) : mergeForward(scan, page, overrides)
+  const overrides = collect(layers, scan, next)
+  if (overrides.writes.length === 0) return { rows: page.rows, next }
+  return merge(scan, page, overrides)
 }
 
 /** The position just behind a row, in the scan's direction. */
@@ -42,86 +27,62 @@ function afterRow(scan: StoreScan, key: Uint8Array): Uint8Array {
 }
 const ZERO = Buffer.from([0])
 
+/** The newest write of each row from the scan's start up to `next`, in scan order. */
 interface Overrides {
   readonly writes: readonly StoreWrite[]
-  readonly covered: Covered
+  /** As in `MergedPage`. */
+  readonly next: Uint8Array | null
 }
 
-/** The newest write per row in the covered range, in scan order; the range shrinks if they are very many. */
-function collect(layers: readonly LayerView[], scan: StoreScan, covered: Covered): Overrides {
-  const sources = sourcesOf(layers, scan, covered.end)
+/** They end before `next` if they are very many. */
+function collect(layers: readonly LayerView[], scan: StoreScan, next: Uint8Array | null): Overrides {
+  const sources = sourcesOf(layers, scan, next)
   const writes: StoreWrite[] = []
   const writesMax = 2 * scan.rowsMax
   let bytes = 0
   for (;;) {
-    const newest = firstSource(sources, scan.reverse)
-    if (newest === null) return { writes, covered }
-    const { write, key } = newest
+    const write = takeFirst(sources)
+    if (write === null) return { writes, next }
     writes.push(write)
     bytes += write.value?.length ?? 0
-    for (const source of sources) if (source.key === key) source.advance()
-    if (writes.length < writesMax && bytes < scan.bytesMax) continue
-    const next = afterRow(scan, write.key)
-    return { writes, covered: { end: toKeyString(next), next } }
+    if (writes.length >= writesMax || bytes >= scan.bytesMax)
+      return { writes, next: afterRow(scan, write.key) }
   }
 }
 
 /** The runs that have rows for the scan, newest first. */
-function sourcesOf(layers: readonly LayerView[], { gte, lt, reverse }: StoreScan, end: string): RunScan[] {
-  const start = toKeyString(reverse ? lt : gte)
+function sourcesOf(layers: readonly LayerView[], scan: StoreScan, next: Uint8Array | null): RunScan[] {
+  const { reverse } = scan
+  const gte = reverse ? (next ?? scan.gte) : scan.gte
+  const lt = reverse ? scan.lt : (next ?? scan.lt)
   const sources: RunScan[] = []
   for (const view of layers) {
     for (const run of view.layer.sorted(gte, lt)) {
-      const source = new RunScan(view, run, start, end, reverse)
-      if (source.key !== null) sources.push(source)
+      const source = new RunScan(view, run, gte, lt, reverse)
+      if (!source.isOver) sources.push(source)
     }
   }
   return sources
 }
 
-/** The one that stands at the first row of all; of equal ones the newest run's. */
-function firstSource(sources: readonly RunScan[], reverse: boolean): RunScan | null {
+/** The first row of all; of equal ones the newest run's. All sources go past its key. */
+function takeFirst(sources: readonly RunScan[]): StoreWrite | null {
   let first: RunScan | null = null
   for (const source of sources) {
-    const { key } = source
-    if (key === null) continue
-    if (first?.key == null || (reverse ? key > first.key : key < first.key)) first = source
+    if (source.isOver) continue
+    const order = first === null ? -1 : source.compare(first)
+    if (order < 0) first = source
+    // The newer run hides this row, even if it is not yet its turn.
+    else if (order === 0) source.advance()
   }
-  return first
+  if (first === null) return null
+  const { write } = first
+  first.advance()
+  return write
 }
 
-function mergeForward(scan: StoreScan, page: StorePage, { writes, covered }: Overrides): MergedPage {
-  const end = fromKeyString(covered.end)
-  return merge(
-    scan,
-    page,
-    writes,
-    covered.next,
-    (a, b) => compareBytes(a, b),
-    key => compareBytes(key, end) < 0,
-  )
-}
-
-function mergeReverse(scan: StoreScan, page: StorePage, { writes, covered }: Overrides): MergedPage {
-  const end = fromKeyString(covered.end)
-  return merge(
-    scan,
-    page,
-    writes,
-    covered.next,
-    (a, b) => compareBytes(b, a),
-    key => compareBytes(key, end) >= 0,
-  )
-}
-
-function merge(
-  scan: StoreScan,
-  page: StorePage,
-  writes: readonly StoreWrite[],
-  next: Uint8Array | null,
-  order: (a: Uint8Array, b: Uint8Array) => number,
-  inside: (key: Uint8Array) => boolean,
-): MergedPage {
+function merge(scan: StoreScan, page: StorePage, { writes, next }: Overrides): MergedPage {
+  const direction = scan.reverse ? -1 : 1
   const rows: StoreRow[] = []
   let bytes = 0
   let w = 0
@@ -129,9 +90,10 @@ function merge(
   for (;;) {
     const write = writes[w]
     let stored = page.rows[r]
-    if (stored !== undefined && !inside(stored.key)) stored = undefined
+    if (stored !== undefined && next !== null && isLeftOver(scan, stored.key, next)) stored = undefined
     if (write === undefined && stored === undefined) return { rows, next }
-    const which = write === undefined ? 1 : stored === undefined ? -1 : order(write.key, stored.key)
+    const which =
+      write === undefined ? 1 : stored === undefined ? -1 : direction * compareBytes(write.key, stored.key)
     if (which <= 0) w++
     if (which >= 0) r++
     const value = which <= 0 ? write!.value : stored!.value
@@ -145,3 +107,7 @@ function merge(
   }
 }
 const EMPTY_VALUE: Uint8Array = Buffer.alloc(0)
+
+/** Whether the row belongs to the next page. */
+const isLeftOver = ({ reverse }: StoreScan, key: Uint8Array, next: Uint8Array): boolean =>
+  reverse ? compareBytes(key, next) < 0 : compareBytes(key, next) >= 0

@@ -28,3 +28,24 @@ export function holdsAt(
   for (let i = end - 1; i >= start; i--) if (block[shift + i] !== bytes[i]) return false
   return true
 }
+
+/** Above this, a call into Node.js is faster than a loop. */
+const LOOP_BYTES_MAX = 128
+
+/** Orders two stretches of bytes: negative if the first is lower, 0 if they are equal. */
+export function compareAt(
+  a: Buffer,
+  startA: number,
+  endA: number,
+  b: Uint8Array,
+  startB: number,
+  endB: number,
+): number {
+  const shared = Math.min(endA - startA, endB - startB)
+  if (shared > LOOP_BYTES_MAX) return a.compare(b, startB, endB, startA, endA)
+  for (let at = 0; at < shared; at++) {
+    const difference = a[startA + at]! - b[startB + at]!
+    if (difference !== 0) return difference
+  }
+  return endA - startA - (endB - startB)
+}
