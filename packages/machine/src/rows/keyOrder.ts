@@ -31,6 +31,8 @@ export function sortByKey(keys: Keys, rows: Uint32Array): void {
 const CODED_ROWS_MIN = 24
 /** With a code it stays within the whole numbers of a double. */
 const ROWS_MAX = 2 ** 20
+/** Without it, long keys would be compared to their ends before a later one turns out to differ at once. */
+const WINDOW_BYTES = 32
 const CODE_BYTES = 4
 /** A digit of a code is a byte plus one, or 0 after the end of the key. */
 const CODE_BASE = 257
@@ -38,7 +40,9 @@ const CODE_BASE = 257
 /** The keys of these rows begin with `depth` equal bytes. */
 function sortPart(keys: Keys, rows: Uint32Array, from: number, to: number, depth: number): void {
   if (to - from < 2) return
-  const differAt = depth + sharedBytes(keys, rows, from, to, depth)
+  let differAt = depth
+  for (let shared = WINDOW_BYTES; shared === WINDOW_BYTES; differAt += shared)
+    shared = sharedBytes(keys, rows, from, to, differAt)
   if (to - from < CODED_ROWS_MIN) insertEach(keys, rows, from, to, differAt)
   else sortByCodes(keys, rows.subarray(from, to), differAt)
 }
@@ -67,11 +71,11 @@ function sortByCodes(keys: Keys, rows: Uint32Array, depth: number): void {
   }
 }
 
-/** How many bytes from `depth` on all of them have in common. */
+/** How many bytes from `depth` on all of them have in common, within one window. */
 function sharedBytes(keys: Keys, rows: Uint32Array, from: number, to: number, depth: number): number {
   const first = keys.bytesOf(rows[from]!)
   const firstStart = keys.startOf(rows[from]!) + depth
-  let shared = keys.endOf(rows[from]!) - firstStart
+  let shared = Math.min(WINDOW_BYTES, keys.endOf(rows[from]!) - firstStart)
   for (let i = from + 1; i < to && shared > 0; i++) {
     const bytes = keys.bytesOf(rows[i]!)
     const start = keys.startOf(rows[i]!) + depth
