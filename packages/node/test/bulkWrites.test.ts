@@ -15,6 +15,7 @@ import { get, leader, pairs, put, reply } from './requests.js'
 /** Work that writes any number of rows, while the store is slow or has stopped. */
 
 const KEYS = 10_000
+const MISSED_KEYS = 100
 const OVERLAY_BYTES = 800_000
 const LEASE = leaseId(7n)
 const MANY: KeyRange = { start: utf8(''), end: utf8('m') }
@@ -23,15 +24,31 @@ const FIRST = groupId(1)
 const SECOND = groupId(2)
 const FOR_LONG = 2_000
 
-const write = (op: Parameters<typeof encodeShardCommand>[0], range: KeyRange): ClientRequest => ({
+const SHORT_LOG = { snapshotEntries: 10, catchUpEntries: 5 }
+
+const deleteOf = (range: KeyRange): ClientRequest => ({
   kind: 'write',
   ranges: [range],
-  command: encodeShardCommand(op),
+  command: encodeShardCommand({ kind: 'write', op: { kind: 'delete', range, prevKv: false } }),
 })
 
-const deleteMany = write({ kind: 'write', op: { kind: 'delete', range: MANY, prevKv: false } }, MANY)
+/** Another member, restarted after it has missed so many keys with this prefix that it needs a snapshot of their shard. */
+function leftBehind(cluster: MiniCluster, node: MiniNode, prefix: string): MiniNode {
+  const member = cluster.nodes.find(one => one !== node)!
+  member.kill()
+  cluster.run(1_000)
+  for (let i = 0; i < MISSED_KEYS; i++) cluster.ask(node, put(`${prefix}-${i}`, 'v'.repeat(1_000)))
+  cluster.run(100)
+  member.restart()
+  return member
+}
 
-function filled(nodes: number, limits = {}): { cluster: MiniCluster; node: MiniNode } {
+function filled(
+  nodes: number,
+  limits = {},
+  keys = KEYS,
+  value = 'v',
+): { cluster: MiniCluster; node: MiniNode } {
   const cluster = new MiniCluster({
     nodes,
     ranges: [MANY, OTHERS],
@@ -40,14 +57,14 @@ function filled(nodes: number, limits = {}): { cluster: MiniCluster; node: MiniN
   })
   const node = leader(cluster)
   cluster.ask(node, { kind: 'leaseGrant', id: LEASE, ttl: 1_000 })
-  const ids = Array.from({ length: KEYS }, (_, i) => node.request(put(`key${i}`, 'v', LEASE)))
+  const ids = Array.from({ length: keys }, (_, i) => node.request(put(`key${i}`, value, LEASE)))
   cluster.until(() => ids.every(id => node.results.has(id)))
   cluster.until(() => cluster.nodes.every(one => overlayBytes(one.state.overlay) === 0))
   return { cluster, node }
 }
 
 for (const [name, request] of [
-  ['delete', deleteMany],
+  ['delete', deleteOf(MANY)],
   ['revocation', { kind: 'leaseRevoke', id: LEASE }],
 ] as const)
   t.test(`a long ${name} waits for a stalled store, and leaves room for the other shards`, async t => {
@@ -71,7 +88,7 @@ t.test('writes that keep the overlay full do not starve a long delete', async t 
     for (let i = 0; i < 4; i++) node.request(put(`other${i}`, 'v'.repeat(500)))
   }
   cluster.until(() => (keepBusy(), overlayBytes(node.state.overlay) > OVERLAY_BYTES))
-  const id = node.request(deleteMany)
+  const id = node.request(deleteOf(MANY))
   let most = 0
   cluster.until(() => {
     keepBusy()
@@ -86,17 +103,8 @@ for (const phase of ['clearing', 'pulling'])
   t.test(
     `${phase} for a snapshot waits for a stalled store, and leaves room for the other shards`,
     async t => {
-      const { cluster, node } = filled(3, {
-        snapshotEntries: 10,
-        catchUpEntries: 5,
-        snapshotChunkBytes: 50_000,
-      })
-      const member = cluster.nodes.find(one => one !== node)!
-      member.kill()
-      cluster.run(1_000)
-      for (let round = 0; round < 40; round++) cluster.ask(node, put('key0', `${round}`))
-      cluster.run(100)
-      member.restart()
+      const { cluster, node } = filled(3, { ...SHORT_LOG, snapshotChunkBytes: 50_000 })
+      const member = leftBehind(cluster, node, 'key')
       const shard = () => member.state.groups.get(FIRST)
       cluster.until(() => shard()?.installing?.phase === phase && member.state.overlay.activeBytes > 1_000)
       member.batchDelay = FOR_LONG
@@ -107,6 +115,44 @@ for (const phase of ['clearing', 'pulling'])
       cluster.until(() => other.keys === 1, 100)
       member.batchDelay = 1
       cluster.until(() => shard()?.installing === null && shard()?.machine.installing === false)
-      t.equal(shard()!.machine.shard!.keys, KEYS)
+      t.equal(shard()!.machine.shard!.keys, KEYS + MISSED_KEYS)
     },
   )
+
+t.test('long deletes in many shards together stay within the overlay', async t => {
+  const bounds = ['', ...'bcdefgh'].map(utf8)
+  const ranges = bounds.map((start, at): KeyRange => ({ start, end: bounds[at + 1] ?? null }))
+  const cluster = new MiniCluster({
+    nodes: 1,
+    ranges,
+    longCommand: { rows: 100, bytes: 1_000_000 },
+    limits: { overlayBytesMax: OVERLAY_BYTES, flushBytes: OVERLAY_BYTES / 4, flushAfterMs: 5 },
+  })
+  const node = leader(cluster)
+  // One page of each shard is just too little for a layer of its own.
+  for (const prefix of 'abcdefgh')
+    for (let i = 0; i < 100; i++) cluster.ask(node, put(`${prefix}${i}`, 'v'.repeat(1_500)))
+  cluster.until(() => overlayBytes(node.state.overlay) === 0)
+  node.batchDelay = 50
+  const ids = ranges.map(range => node.request(deleteOf(range)))
+  let most = 0
+  cluster.until(() => {
+    most = Math.max(most, overlayBytes(node.state.overlay))
+    return ids.every(id => node.results.get(id)?.ok === true)
+  })
+  t.ok(most <= OVERLAY_BYTES, `${most} bytes at most`)
+})
+
+t.test('a snapshot goes on while a long delete takes all the room that it can', async t => {
+  const shortChunks = { snapshotChunkBytes: 100, snapshotPageRowsMax: 2 }
+  const { cluster, node } = filled(3, { ...SHORT_LOG, ...shortChunks }, 3_000, 'v'.repeat(1_000))
+  const member = leftBehind(cluster, node, 'other')
+  const installing = () => member.state.groups.get(SECOND)?.installing
+  cluster.until(() => (installing()?.chunk ?? 0) > 0)
+  member.batchDelay = 100
+  node.request(deleteOf(MANY))
+  cluster.until(() => member.state.bulkWrites.waiting.length > 0)
+  const { chunk } = installing()!
+  cluster.until(() => installing()!.chunk > chunk + 2)
+  t.not(member.state.groups.get(FIRST)!.machine.shard!.applying, 0, 'the delete has not ended')
+})

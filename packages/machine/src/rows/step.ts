@@ -8,7 +8,7 @@ export type Step<Result> = Generator<StoreNeed, Result, StoreAnswer>
 
 export const NO_NEED: StoreNeed = { gets: [], scans: [] }
 
-/** A pause after many rows went into the overlay. An owner that flushes it may wait for the store before it goes on. */
+/** A pause before many rows go into the overlay. An owner that flushes the overlay may make it last until there is room. */
 export const NEED_ROOM: StoreNeed = { gets: [], scans: [] }
 
 /** Runs a step to its end against something that answers at once. */

@@ -81,8 +81,8 @@ export const isFull = ({ machine, changed, pending, pendingBytes }: EntryWrites)
 /** Lets the writes so far go, which makes the command a long one: from here on it must not be refused. */
 export function* spill(entry: EntryWrites): Step<void> {
   becomeLong(entry)
-  flushPending(entry)
   yield NEED_ROOM
+  flushPending(entry)
 }
 
 /** The last writes stay: a lease that ends is needed until the command is shown, to carry it out again. */

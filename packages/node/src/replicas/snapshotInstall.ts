@@ -32,10 +32,10 @@ import { forgetState, hasState, keepFoundings, loadGroup } from '../state/groupM
 import { isArriving, leaderNode, metaOf, nodeOfReplica } from '../state/membership.js'
 import { hurryDuties, note, sendTo, takeId, type Group, type NodeState, type Turn } from '../state/state.js'
 import type { Parcel } from '../state/types.js'
-import { mayWriteBulk, noteBulkWrite } from '../store/bulkWrites.js'
+import { noteBulkWrite } from '../store/bulkWrites.js'
 import { clearRows } from '../store/clearRows.js'
 import { afterNextSync, isWhole } from '../store/flush.js'
-import { dropTasks, runTask } from '../store/tasks.js'
+import { dropTasks, runTask, whenRoom } from '../store/tasks.js'
 import { restartWatchers, suspendWatchers } from '../watch/watchers.js'
 import { isTaken, keysToClear, mayClaimMore, reclaimRange } from './claims.js'
 import { beginLag } from './lagging.js'
@@ -58,6 +58,8 @@ export interface Installing {
   meta: SnapshotMeta | null
   /** Of the meta group, whose state is replaced in one step: it is a few megabytes at most, and has no mark. */
   readonly rows: StoreRow[]
+  /** The next pull waits for room in the overlay. */
+  awaitsRoom: boolean
   /** A pull is out. */
   asked: boolean
   askedAt: number
@@ -100,6 +102,7 @@ export function beginInstall(turn: Turn, group: Group, offer: SnapshotOffer): vo
     chunk: 0,
     meta: null,
     rows: [],
+    awaitsRoom: false,
     asked: false,
     askedAt: 0,
     lastHeardAt: turn.now,
@@ -206,23 +209,30 @@ function clearKeys(turn: Turn, group: Group, installing: Installing, hasAllVersi
 /** Asks for the next chunk when there is room for it, and gives up on a silent sender. */
 export function driveInstall(turn: Turn, group: Group): void {
   const { installing } = group
-  if (installing === null) return
-  const due = !installing.asked || turn.now - installing.askedAt > REPEAT_MS
-  if (installing.phase === 'pulling' && due) {
-    if (!mayWriteBulk(turn.state)) return
-    if (!installing.asked) installing.lastHeardAt = turn.now
-    installing.asked = true
-    installing.askedAt = turn.now
-    sendTo(turn, installing.from, {
-      kind: 'snapshotPull',
-      group: group.id,
-      pull: installing.pull,
-      stream: installing.stream,
-      chunk: installing.chunk,
-    })
+  if (installing?.phase !== 'pulling' || installing.awaitsRoom) return
+  if (!installing.asked) {
+    pullWhenRoom(turn, group, installing)
+    return
   }
-  const isSilent = turn.now - installing.lastHeardAt > patienceMs(turn.state, group, installing)
-  if (installing.phase === 'pulling' && isSilent) giveUp(turn, group)
+  if (turn.now - installing.askedAt > REPEAT_MS) sendPull(turn, group, installing)
+  if (turn.now - installing.lastHeardAt > patienceMs(turn.state, group, installing)) giveUp(turn, group)
+}
+
+function pullWhenRoom(turn: Turn, group: Group, installing: Installing): void {
+  installing.awaitsRoom = true
+  whenRoom(turn, later => {
+    if (group.installing !== installing) return
+    installing.awaitsRoom = false
+    installing.asked = true
+    installing.lastHeardAt = later.now
+    sendPull(later, group, installing)
+  })
+}
+
+function sendPull(turn: Turn, group: Group, installing: Installing): void {
+  const { from, pull, stream, chunk } = installing
+  installing.askedAt = turn.now
+  sendTo(turn, from, { kind: 'snapshotPull', group: group.id, pull, stream, chunk })
 }
 
 /** Starting over is costly, so a sender gets much time. Not so one that is unreachable and has a successor. */

@@ -16,15 +16,13 @@ import {
   clearScans,
   inAnySnapshot,
   isWalked,
-  NEED_ROOM,
   overlayPut,
   pageRowsOf,
   walkOn,
   type ShardWalk,
-  type Step,
 } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
-import { runTask, type Work } from './tasks.js'
+import { runTask, whenRoom, type Work } from './tasks.js'
 
 /** Rows of one shard, or of one that was, to be deleted page by page. */
 export interface Clearing {
@@ -105,23 +103,18 @@ function deleteRows(turn: Turn, clearings: readonly Clearing[], rows: readonly S
   for (const clearing of clearings) clearing.cleared(turn)
 }
 
-function read<Value>(turn: Turn, step: Step<Value>, done: Work<Value>['done']): void {
+/** `done` may delete a page of rows. */
+function read<Value>(turn: Turn, step: Work<Value>['step'], done: Work<Value>['done']): void {
   // No group can end it for the others: each says itself whether it goes on.
   runTask(turn, {
     group: META_GROUP,
     groups: [],
     view: null,
-    step: afterRoom(step),
-    done,
+    step,
+    done: (later, page) => whenRoom(later, roomy => done(roomy, page)),
     failed: () => undefined,
     holdsLayers: true,
   })
-}
-
-/** The page before has just been deleted. */
-function* afterRoom<Value>(step: Step<Value>): Step<Value> {
-  yield NEED_ROOM
-  return yield* step
 }
 
 /** What is left of a scan when the rows from `gte` up to `lt` have been seen. */

@@ -53,6 +53,15 @@ export function runInMemory<Value>(
   runTask(turn, { group: META_GROUP, groups: [], view: null, failed: () => {}, holdsLayers: false, ...work })
 }
 
+/** Runs `act` as soon as bulk work may write, which may be now. */
+export function whenRoom(turn: Turn, act: (turn: Turn) => void): void {
+  runInMemory(turn, { step: askForRoom(), done: act, isOver: () => false })
+}
+
+function* askForRoom(): Generator<StoreNeed, void, StoreAnswer> {
+  yield NEED_ROOM
+}
+
 export function fetched(turn: Turn, id: number, answer: StoreAnswer): void {
   const task = turn.state.tasks.get(id)
   if (task === undefined) return
@@ -89,34 +98,36 @@ function resume<Value>(turn: Turn, work: Work<Value>, answer: StoreAnswer): void
 const NO_ROWS: StoreAnswer = { values: [], pages: [] }
 
 function awaitRows<Value>(turn: Turn, work: Work<Value>, need: StoreNeed): void {
-  const fetch = { id: addTask(turn, work, work.holdsLayers), need, view: work.view }
+  const id = addTask(turn, work, work.holdsLayers, (later, rows) => {
+    work.fetched?.(later, rows)
+    resume(later, work, rows)
+  })
+  const fetch = { id, need, view: work.view }
   if (work.order === undefined) turn.out.fetch.push(fetch)
   else work.order(turn, fetch)
   work.paused?.(turn)
 }
 
-/** If it has to wait, it holds no layers: it waits for them to go. */
+/** While it waits, it holds no layers: it waits for them to go. */
 function awaitRoom<Value>(turn: Turn, work: Work<Value>): void {
-  noteBulkWrite(turn.state)
   if (mayWriteBulk(turn.state)) {
+    noteBulkWrite(turn.state)
     resume(turn, work, NO_ROWS)
     return
   }
-  turn.state.bulkWrites.waiting.push(addTask(turn, work, false))
+  turn.state.bulkWrites.waiting.push(addTask(turn, work, false, later => awaitRoom(later, work)))
   work.paused?.(turn)
 }
 
-function addTask<Value>({ state }: Turn, work: Work<Value>, holdsLayers: boolean): number {
+function addTask<Value>(
+  { state }: Turn,
+  work: Work<Value>,
+  holdsLayers: boolean,
+  next: Task['resume'],
+): number {
   const id = takeId(state)
-  state.tasks.set(id, {
-    groups: work.groups ?? [work.group],
-    holdsLayers,
-    resume: (later, rows) => {
-      work.fetched?.(later, rows)
-      resume(later, work, rows)
-    },
-    drop: later => drop(later, work),
-  })
+  const groups = work.groups ?? [work.group]
+  state.tasks.set(id, { groups, holdsLayers, resume: next, drop: later => drop(later, work) })
   return id
 }
 
