@@ -12,6 +12,7 @@ import {
   becomePreCandidate,
   isPromotable,
   resetElectionTimer,
+  withdraw,
 } from './roles.js'
 import type { Message, MessageBody } from './types.js'
 
@@ -61,14 +62,24 @@ export function countOwnVote(raft: Raft): void {
     countVote(raft, raft.id, true)
 }
 
-export function onPreVote(raft: Raft, message: Extract<Message, { kind: 'preVote' }>): void {
+type PreVote = Extract<Message, { kind: 'preVote' }>
+
+export function onPreVote(raft: Raft, message: PreVote): void {
   // Nobody's timer or term changes here: it is only a question.
   const { from, term, lastIndex } = message
-  if (term > raft.term && isUpToDate(raft, lastIndex, message.lastTerm))
-    return sendFree(raft, from, term, { kind: 'preVoteReply', granted: true })
-  // With our own term, so that one who lags behind learns it (etcd issue 8243).
-  send(raft, from, { kind: 'preVoteReply', granted: false })
+  // A refusal has our own term, so that one who lags behind learns it (etcd issue 8243).
+  if (term <= raft.term || !isUpToDate(raft, lastIndex, message.lastTerm))
+    return send(raft, from, { kind: 'preVoteReply', granted: false })
+  if (raft.role === 'preCandidate' && goesFirst(raft, message)) withdraw(raft)
+  sendFree(raft, from, term, { kind: 'preVoteReply', granted: true })
 }
+
+/**
+ * Two replicas whose pre-votes cross would both become candidates and split the vote, which costs another timeout. So only one goes
+ * on: the one with the newer log, or else the lower id. The rival's log is known to be at least as new as ours.
+ */
+const goesFirst = (raft: Raft, rival: PreVote): boolean =>
+  rival.lastTerm > lastTerm(raft) || rival.lastIndex > raft.lastIndex || rival.from < raft.id
 
 /**
  * Our own configuration is not asked: who believes to be a learner may be a voter in the candidate's newer one,

@@ -70,6 +70,12 @@ export function becomePreCandidate(raft: Raft): void {
   raft.votes.set(raft.id, true)
 }
 
+/** A pre-candidate gives way. Its timer runs on, so a rival that cannot win does not put off its next attempt. */
+export function withdraw(raft: Raft): void {
+  raft.role = 'follower'
+  raft.votes.clear()
+}
+
 /** Its own vote counts only once it is durable: see `persisted`. */
 export function becomeCandidate(raft: Raft): void {
   assert(isPromotable(raft), () => `replica ${raft.id} may not campaign`)

@@ -418,6 +418,20 @@ t.test('pre-vote (thesis 9.6)', t => {
     t.match([raft.term, raft.vote, nextDue(raft)], [3, 0, due])
     t.end()
   })
+  t.test('of two that ask at once, the one with the older log or else the higher id gives way', t => {
+    const roleAfter = (from: number, lastIndex: number, lastTerm: number): string => {
+      const raft = createRaft({ ...defaults, id: rid(2) }, initialOf({ term: 3, terms: [2, 2] }))
+      step(raft, { kind: 'campaign', now: 5000 })
+      const due = nextDue(raft)
+      const asked = message(from, 4, { kind: 'preVote', lastIndex, lastTerm })
+      step(raft, { kind: 'receive', now: 5000, message: { ...asked, to: rid(2) } })
+      t.same([raft.term, nextDue(raft)], [3, due])
+      return raft.role
+    }
+    t.same([roleAfter(1, 2, 2), roleAfter(3, 3, 2), roleAfter(3, 1, 3)], ['follower', 'follower', 'follower'])
+    t.same([roleAfter(3, 2, 2), roleAfter(1, 1, 2)], ['preCandidate', 'preCandidate'])
+    t.end()
+  })
   t.test('refused in our own term: it may be the later one', t => {
     t.match(ask(make({ term: 3, terms: [3] }), 4, 0, 0), { granted: false, term: 3 })
     t.match(ask(make({ term: 7 }), 4, 0, 0), { granted: false, term: 7 })

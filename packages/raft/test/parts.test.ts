@@ -272,7 +272,7 @@ const bodies: { readonly [Kind in MessageKind]: MessageBody & { kind: Kind } } =
 const table: { readonly [Kind in MessageKind]: { readonly [Of in Role]: string } } = {
   preVote: {
     follower: 'preVoteReply no | preVoteReply no | .',
-    preCandidate: 'preVoteReply no | preVoteReply no | preVoteReply yes',
+    preCandidate: 'preVoteReply no | preVoteReply no | follower 2 preVoteReply yes',
     candidate: 'preVoteReply no | preVoteReply no | preVoteReply yes',
     leader: 'preVoteReply no | preVoteReply no | .',
   },
