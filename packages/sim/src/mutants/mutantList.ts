@@ -360,4 +360,14 @@ export const MUTANTS: readonly Mutant[] = [
     seeds: [9],
     breaks: BY_ITSELF,
   },
+  {
+    id: 'M117',
+    title: 'work that waits for room in the overlay is never woken',
+    file: 'node/dist/store/flush.js',
+    text: 'resumeBulkWrites(turn);',
+    replacement: '',
+    profile: 'longWalks',
+    draw: 16,
+    seeds: [3],
+  },
 ]
