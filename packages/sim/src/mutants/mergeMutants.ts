@@ -38,7 +38,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '    bringLeasesHome(entry);',
     replacement: '',
     profile: 'merges',
-    seeds: [12],
+    seeds: [10],
   },
   {
     id: 'M71',
@@ -56,7 +56,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: 'state.prepared.length > 0',
     replacement: 'false',
     profile: 'merges',
-    seeds: [1],
+    seeds: [2],
   },
   {
     id: 'M73',
@@ -120,7 +120,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     ],
     profile: 'lastingLoss',
     draw: 14,
-    seeds: [2],
+    seeds: [67],
     test: 'node/dist/test/secondCopy.test.js',
     breaks: 'I68',
   },

@@ -136,7 +136,7 @@ export const MUTANTS: readonly Mutant[] = [
       { file: 'node/dist/members/roster.js', text: '    leaveIfRemoved(turn);', replacement: '' },
     ],
     profile: 'members',
-    seeds: [21],
+    seeds: [23],
   },
   {
     id: 'M19',
@@ -357,8 +357,8 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'cursor.older = CURRENT_ONLY;',
     profile: 'longWalks',
     draw: 16,
-    seeds: [9],
-    breaks: BY_ITSELF,
+    seeds: [41],
+    breaks: 'I5',
   },
   {
     id: 'M117',

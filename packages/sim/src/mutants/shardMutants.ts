@@ -216,7 +216,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     profile: 'resends',
     draw: 14,
-    seeds: [9],
+    seeds: [30],
     breaks: 'I41',
   },
   {
@@ -247,7 +247,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'return null;',
     profile: 'sessions',
     draw: 11,
-    seeds: [14],
+    seeds: [41],
   },
   {
     id: 'M64',
@@ -450,7 +450,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [28],
+    seeds: [17],
     breaks: 'I64',
   },
   {
