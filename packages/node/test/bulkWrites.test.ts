@@ -120,7 +120,7 @@ for (const phase of ['clearing', 'pulling'])
   )
 
 t.test('long deletes in many shards together stay within the overlay', async t => {
-  const bounds = ['', ...'bcdefgh'].map(utf8)
+  const bounds = ['', 'b', 'c', 'd', 'e', 'f', 'g', 'h'].map(utf8)
   const ranges = bounds.map((start, at): KeyRange => ({ start, end: bounds[at + 1] ?? null }))
   const cluster = new MiniCluster({
     nodes: 1,
