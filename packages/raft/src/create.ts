@@ -49,6 +49,7 @@ export function createRaft(options: RaftOptions, initial: RaftInitial): Raft {
     electionDue: 0,
     accepted: 0,
     contactAt: now,
+    doubtsLeader: false,
     votes: new Map(),
     progress: new Map(),
     termStart: 0,

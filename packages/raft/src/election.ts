@@ -1,5 +1,6 @@
 import type { ReplicaId } from '@kvorum/model'
 import { isUpToDate, lastTerm } from './log.js'
+import { callOffEarlyCampaign } from './lostLeader.js'
 import { voterIds } from './membership.js'
 import { send, sendFree, sendVote } from './outbox.js'
 import { voteResult } from './quorum.js'
@@ -23,7 +24,8 @@ import type { Message, MessageBody } from './types.js'
  * A leader itself counts: check-quorum ends its role when it has lost contact.
  */
 export const isSticky = (raft: Raft): boolean =>
-  raft.role === 'leader' || (raft.leader !== 0 && raft.now < raft.contactAt + raft.options.electionTimeoutMs)
+  raft.role === 'leader' ||
+  (raft.leader !== 0 && !raft.doubtsLeader && raft.now < raft.contactAt + raft.options.electionTimeoutMs)
 
 /** The election timer fired, or the owner asked. */
 export function startCampaign(raft: Raft): void {
@@ -65,12 +67,14 @@ export function countOwnVote(raft: Raft): void {
 type PreVote = Extract<Message, { kind: 'preVote' }>
 
 export function onPreVote(raft: Raft, message: PreVote): void {
-  // Nobody's timer or term changes here: it is only a question.
+  // It is only a question: nobody's term changes here, and no election timeout starts anew.
   const { from, term, lastIndex } = message
   // A refusal has our own term, so that one who lags behind learns it (etcd issue 8243).
   if (term <= raft.term || !isUpToDate(raft, lastIndex, message.lastTerm))
     return send(raft, from, { kind: 'preVoteReply', granted: false })
   if (raft.role === 'preCandidate' && goesFirst(raft, message)) withdraw(raft)
+  // An early campaign of our own could only split the vote now.
+  callOffEarlyCampaign(raft)
   sendFree(raft, from, term, { kind: 'preVoteReply', granted: true })
 }
 

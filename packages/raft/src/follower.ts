@@ -17,6 +17,7 @@ export function followLeader(raft: Raft, leader: ReplicaId): void {
     becomeFollower(raft, raft.term, leader)
   }
   raft.contactAt = raft.now
+  raft.doubtsLeader = false
   raft.electionDue = raft.now + raft.electionTimeout
 }
 

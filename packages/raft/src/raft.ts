@@ -78,6 +78,8 @@ export interface Raft {
   electionDue: Millis
   /** When the current leader was heard last. */
   contactAt: Millis
+  /** Follower: the owner has lost its way to the leader since then; see lostLeader.ts. */
+  doubtsLeader: boolean
   /** Follower: the index that it last accepted from the current leader; 0: none. */
   accepted: Index
   /** Candidates: the answers so far. */

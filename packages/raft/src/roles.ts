@@ -41,6 +41,7 @@ function enter(raft: Raft, role: Raft['role'], leader: ReplicaId): void {
   failReads(raft)
   raft.role = role
   raft.leader = leader
+  raft.doubtsLeader = false
   raft.accepted = 0
   raft.votes.clear()
   raft.transfer = null

@@ -4,6 +4,7 @@ import { countVote, isSticky, onPreVote, onVote, startCampaign } from './electio
 import { onFetched } from './fetch.js'
 import { followLeader, onAppend, onHeartbeat, onSnapshot, onTimeoutNow } from './follower.js'
 import { checkInvariants } from './invariants.js'
+import { onLeaderFound, onLeaderLost } from './lostLeader.js'
 import { send } from './outbox.js'
 import type { Raft } from './raft.js'
 import { onReadIndex, onReadIndexReply } from './reads.js'
@@ -40,6 +41,10 @@ function take(raft: Raft, event: RaftEvent): void {
       return onSnapshotSent(raft, event.to, event.ok)
     case 'unreachable':
       return onUnreachable(raft, event.to)
+    case 'leaderLost':
+      return onLeaderLost(raft, event.waitMs)
+    case 'leaderFound':
+      return onLeaderFound(raft)
     case 'stateLost':
       return onStateLost(raft)
     case 'committed':

@@ -1,5 +1,6 @@
 import type { Millis, ReplicaId } from '@kvorum/model'
 import { startCampaign } from './election.js'
+import { retryDue } from './lostLeader.js'
 import { nextNews, releaseNews } from './news.js'
 import { hasQuorum } from './quorum.js'
 import type { Raft } from './raft.js'
@@ -26,7 +27,13 @@ export function onTick(raft: Raft): void {
   }
   expireReads(raft)
   if (raft.role === 'leader') leaderTick(raft)
-  else if (raft.now >= raft.electionDue) startCampaign(raft)
+  else if (raft.now >= raft.electionDue) onElectionDue(raft)
+}
+
+function onElectionDue(raft: Raft): void {
+  const retry = retryDue(raft)
+  startCampaign(raft)
+  raft.electionDue = Math.min(raft.electionDue, retry)
 }
 
 function leaderTick(raft: Raft): void {

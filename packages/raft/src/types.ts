@@ -105,6 +105,10 @@ export type RaftEvent =
   | { readonly kind: 'installed'; readonly base: LogBase; readonly config: GroupConfig }
   | { readonly kind: 'snapshotSent'; readonly to: ReplicaId; readonly ok: boolean }
   | { readonly kind: 'unreachable'; readonly to: ReplicaId }
+  /** The owner has no way to the leader. Unless the leader is heard within `waitMs`, the replica campaigns. */
+  | { readonly kind: 'leaderLost'; readonly now: Millis; readonly waitMs: Millis }
+  /** The owner has a way to the leader again. */
+  | { readonly kind: 'leaderFound' }
   | { readonly kind: 'stateLost' }
   /** The owner has learnt, not from a leader, that this entry is committed. It counts if the log has it. */
   | { readonly kind: 'committed'; readonly entry: LogBase }

@@ -259,6 +259,8 @@ function disturb(world: World): void {
     feed(lab, host, { kind: 'unreachable', to })
   }
   if (below(10) === 0) feed(lab, host, { kind: 'campaign', now: lab.now })
+  if (below(5) === 0) feed(lab, host, { kind: 'leaderLost', now: lab.now, waitMs: below(300) })
+  if (below(20) === 0) feed(lab, host, { kind: 'leaderFound' })
 }
 
 function randomEvent(world: World): void {

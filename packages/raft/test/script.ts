@@ -1,4 +1,4 @@
-import { nextDue, propose, proposeConfig, transferLeadership } from '@kvorum/raft'
+import { nextDue, setReluctant, propose, proposeConfig, transferLeadership } from '@kvorum/raft'
 import type { ConfigChange, Message, RaftOptions } from '@kvorum/raft'
 import type { Replica } from '@kvorum/model'
 import {
@@ -295,6 +295,16 @@ const verbs: Record<string, (stage: Stage, words: readonly string[]) => void> = 
   },
   unreachable(stage, [id, to]) {
     feed(stage.lab, up(stage, id), { kind: 'unreachable', to: rid(Number(to)) })
+  },
+  /** leaderLost 2 150: the owner of 2 cannot reach the leader, and gives it 150 ms. */
+  leaderLost(stage, [id, ms]) {
+    feed(stage.lab, up(stage, id), { kind: 'leaderLost', now: stage.lab.now, waitMs: Number(ms) })
+  },
+  leaderFound(stage, [id]) {
+    feed(stage.lab, up(stage, id), { kind: 'leaderFound' })
+  },
+  reluctant(stage, [id]) {
+    setReluctant(up(stage, id).raft!, true)
   },
   status,
 }
