@@ -54,7 +54,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} saw {{ $value | humanize }} changes of leader in 15 minutes'
-          description: Network, disks or CPUs are too slow for the election timeout.
+          description: Connections break, or the network, disks or CPUs are too slow for the election timeout.
 
       - alert: KvorumSlowDisk
         expr: >-

@@ -130,6 +130,11 @@ export const LIMITS = {
   sharedConfigsMax: 256,
   /** Elections that one turn begins without having been waited for: after a start all groups want one. */
   electionsPerTurnMax: 64,
+  /**
+   * The least time that a member gets to reconnect before it loses its leaderships and its transactions. The first attempt to
+   * reconnect begins within 50 ms; with less, every reset of its connections would cause an election.
+   */
+  lostPeerWaitMs: 150,
   /** Proposed but uncommitted bytes of one group before proposals are refused. */
   uncommittedBytesMax: 64 * MiB,
   /** Spans of traces that the collector has not got yet; further ones are lost. A slow collector would fill the memory. */

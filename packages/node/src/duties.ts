@@ -5,6 +5,7 @@ import { proposeMeta } from './calls/metaProposals.js'
 import { isElsewhere, retryElsewhere } from './calls/remotes.js'
 import { isCrowded } from './consensus/beatOutbox.js'
 import { handOver, makeWay } from './consensus/consensus.js'
+import { doubtLostLeaders } from './consensus/lostLeaders.js'
 import { driveMoves } from './consensus/moveLeader.js'
 import { openElection } from './consensus/opening.js'
 import { driveLevels } from './members/levels.js'
@@ -32,7 +33,7 @@ import { driveBalance } from './shards/balancing.js'
 import { driveShardOperations } from './shards/shardOperations.js'
 import { mayLead } from './state/checking.js'
 import { hasNoDuties } from './state/idle.js'
-import { leaderNode, leads, metaOf } from './state/membership.js'
+import { isWell, leaderNode, leads, metaOf, shouldNotLead } from './state/membership.js'
 import { hurryDuties, type Group, type NodeState, type Turn } from './state/state.js'
 import { keepLogBudget } from './store/logBudget.js'
 import { noticeUnfilled } from './store/repairs.js'
@@ -42,7 +43,7 @@ import { driveAutoCompaction } from './upkeep/autoCompaction.js'
 import { keepCacheBudget } from './upkeep/cacheBudget.js'
 import { driveRecounts } from './upkeep/recount.js'
 import { driveChecks } from './upkeep/corruptChecks.js'
-import { isWell, leaveElections, tendSlowness } from './upkeep/slowness.js'
+import { leaveElections, tendSlowness } from './upkeep/slowness.js'
 import { driveFollows } from './watch/follows.js'
 import { notifyProgress } from './watch/progress.js'
 import { revisitOverdue } from './watch/progressRequests.js'
@@ -66,6 +67,7 @@ export function doDuties(turn: Turn): void {
   if (lateMs < 0) return
   state.duties.due = turn.now + state.options.heartbeatMs
   tendWays(turn)
+  doubtLostLeaders(turn)
   tendSlowness(turn, lateMs)
   const share = groupsInTurn(state)
   leaveElections(turn, share)
@@ -90,7 +92,7 @@ export function doDuties(turn: Turn): void {
     if (group.applying.lacksRightSince !== null) turn.touched.add(group)
     if (state.draining || !isFitToLead(turn, group)) handOver(turn, group, successor)
     else if (removed) makeWay(turn, group, node => node !== null && !state.roster.removed.includes(node))
-    else if (state.slowness.cause !== null)
+    else if (shouldNotLead(state))
       makeWay(turn, group, node => successor(node) && isWell(state, turn.now, node))
     group.isResting = hasNoDuties(group)
   }
@@ -134,7 +136,7 @@ export function doDuties(turn: Turn): void {
 /** Whether something outside a group may have given it work, so that those at rest are visited too. */
 function concernsAll(state: NodeState): boolean {
   if (!isCrowded(state) || state.shards.shards.length === 1) return true
-  if (state.draining || state.slowness.cause !== null || isRemoved(state)) return true
+  if (state.draining || shouldNotLead(state) || isRemoved(state)) return true
   return isCutOffFromOracle(state) || metaOf(state)?.applied !== state.duties.metaApplied
 }
 

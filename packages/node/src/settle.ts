@@ -84,6 +84,7 @@ function leadershipChanged(turn: Turn, group: Group): void {
   }
   if (leads && group.ledTerm === 0) {
     group.ledTerm = raft.term
+    group.ledSince = turn.now
     leadershipWon(turn, group)
   }
   if (raft.leader !== group.knownLeader) {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { groupId, pointRange, utf8, type ClientRequest, type ClientResult, type RangeOp } from '@kvorum/model'
 import { encodeMetaCommand, type AuthCommand } from '@kvorum/placement'
 import type { Parcel } from '#src/state/types.js'
-import type { MiniCluster, MiniNode } from './miniCluster.js'
+import type { MiniCluster, MiniNode, MiniOptions } from './miniCluster.js'
 import { ALL, get, pairs, put } from './requests.js'
 import { heldLocks, ledBy, revisionOf, threeShards, write } from './threeShards.js'
 
@@ -18,8 +18,8 @@ interface Steady {
 }
 
 /** The reader has promises for the newest revision. */
-function steady(): Steady {
-  const cluster = threeShards()
+function steady(options: MiniOptions = {}): Steady {
+  const cluster = threeShards(options)
   const [leader, reader] = cluster.nodes as [MiniNode, MiniNode]
   ledBy(cluster, leader)
   for (const key of ['a', 'a', 'k', 'x']) cluster.ask(leader, put(key, '1'))
@@ -100,7 +100,8 @@ void t.test('each asks by itself if they get no answer', async t => {
 })
 
 void t.test('locks on other keys of its shard do not hold it up', async t => {
-  const { cluster, leader, reader } = steady()
+  // The locks of the killed coordinator have to outlast the reads.
+  const { cluster, leader, reader } = steady({ limits: { lostPeerWaitMs: Infinity } })
   const coordinator = cluster.nodes[2]!
   const success = ['b', 'y'].map(
     key => ({ kind: 'delete', range: pointRange(utf8(key)), prevKv: false }) as const,

@@ -12,6 +12,7 @@ import { DEFAULT_BALANCE } from '@kvorum/node'
 import { statusOf } from '#src/status.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, put } from './requests.js'
+import { ledByFirst } from './threeShards.js'
 
 const codeOf = (result: ClientResult): string => (result.ok ? 'ok' : result.error.code)
 const remove = (key: string): ClientRequest => ({
@@ -77,6 +78,38 @@ t.test(
     }
   },
 )
+
+const KEYS = ['a', 'k', 'x']
+
+/** Kills the leader of all groups while only a member that is short of space has the last entries of the shards. */
+function electShortOne(cluster: MiniCluster): { short: MiniNode; roomy: MiniNode } {
+  const old = leader(cluster)
+  const [short, roomy] = cluster.nodes.filter(node => node !== old) as [MiniNode, MiniNode]
+  short.disk = 'low'
+  cluster.until(() => cluster.ask(old, put('a', 'x')).ok && short.state.diskRoom.room === 'low')
+  cluster.run(100)
+  cluster.isLost = (parcel, to, from) =>
+    from === old.id && to === roomy.id && parcel.kind === 'raft' && parcel.message.kind === 'append'
+  for (const key of KEYS) cluster.ask(old, put(key, 'y'))
+  old.kill()
+  cluster.until(() => cluster.leaderOf(1) === short)
+  return { short, roomy }
+}
+
+for (const [shards, create] of [
+  ['one shard', () => new MiniCluster()],
+  ['three shards', () => ledByFirst().cluster],
+] as const) {
+  t.test(`${shards}: a member that is short of space wins an election, and refuses no write`, async t => {
+    const cluster = create()
+    const { short, roomy } = electShortOne(cluster)
+    for (const through of [short, roomy, short, roomy]) {
+      for (const key of KEYS) t.equal(codeOf(cluster.ask(through, put(key, 'z'), 100)), 'ok')
+      cluster.run(50)
+    }
+    for (const group of short.state.groups.keys()) t.equal(cluster.leaderOf(group)?.id, roomy.id)
+  })
+}
 
 t.test('a follower whose disk is full says that it misses writes, until it has room', async t => {
   const cluster = new MiniCluster()

@@ -182,7 +182,7 @@ function metaIn(row: Uint8Array): MetaRow | null {
   }
 }
 
-const DEFAULT_LIMITS: NodeLimits = { ...LIMITS, snapshotEntries: 10_000 }
+const DEFAULT_LIMITS: NodeLimits = { ...LIMITS, snapshotEntries: 10_000, lostPeerWaitMs: 15 }
 
 export class MiniNode {
   readonly results = new Map<number, ClientResult>()

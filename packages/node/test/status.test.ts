@@ -10,7 +10,8 @@ import { revisionOf, threeShards } from './threeShards.js'
 const FIRST = groupId(1)
 
 t.test('Status speaks of the log of the first shard, before and after it is split', async t => {
-  const cluster = new MiniCluster({})
+  // Early elections would keep the terms of both groups in step.
+  const cluster = new MiniCluster({ limits: { lostPeerWaitMs: Infinity } })
   const [node] = cluster.nodes as [MiniNode]
   const termOf = (group: number) => node.state.groups.get(groupId(group))?.raft?.term ?? 0
   // Elections until the shard's term is not the meta group's.

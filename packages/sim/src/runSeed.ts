@@ -25,6 +25,7 @@ import { SECOND, type Micros } from './determinism/schedule.js'
 import { loseMember } from './operators/lastingLoss.js'
 import { Failure } from './invariants/failure.js'
 import { Violation } from './invariants/violation.js'
+import { Failovers } from './operators/failovers.js'
 import { Handover } from './operators/handover.js'
 import { LeaderMover } from './operators/leaderMover.js'
 import { MembersOperator } from './operators/membersOperator.js'
@@ -106,6 +107,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const merger = new Merger(cluster)
   const operator = new MembersOperator(cluster, splitter, merger)
   const handover = new Handover(cluster, splitter)
+  const failovers = new Failovers(cluster)
   const mover = new Mover(cluster)
   const leaderMover = new LeaderMover(cluster)
   const shiftChange = new ShiftChange(cluster)
@@ -122,6 +124,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   operator.start()
   splitter.start()
   handover.start()
+  failovers.start()
   merger.start()
   mover.start()
   leaderMover.start()
@@ -135,6 +138,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   operator.finish()
   splitter.stop()
   handover.stop()
+  failovers.stop()
   merger.stop()
   mover.stop()
   leaderMover.stop()

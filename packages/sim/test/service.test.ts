@@ -7,11 +7,12 @@ t.setTimeout(600_000)
 const RUNS: readonly (readonly [ProfileName, readonly number[]])[] = [
   ['links', [2, 4]],
   ['blackouts', [4]],
+  ['failovers', [1, 2]],
 ]
 
-t.test('service is back within seconds: a link is cut, or all members are killed at once', async t => {
+t.test('service is back within seconds: a link is cut, or members are killed', async t => {
   const kinds = ['read', 'write', 'transaction', 'lease', 'watch'].map(kind => `service ${kind}`)
-  const coverage = new Coverage([...kinds, 'cut oneLink', 'cut oneWay', 'awake'])
+  const coverage = new Coverage([...kinds, 'cut oneLink', 'cut oneWay', 'awake', 'failover'])
   for (const [profile, seeds] of RUNS) {
     for (const seed of seeds) {
       const report = runSeed(seed, { profile, virtualSeconds: 16 })

@@ -9,6 +9,7 @@ import {
 } from '@kvorum/model'
 import type { Message } from '@kvorum/raft'
 import { stepGroup } from '../consensus/consensus.js'
+import { lookForLostLeaders, trustLeadersAgain } from '../consensus/lostLeaders.js'
 import { forwardDropped, forwardsLost } from '../requests/dispatch.js'
 import { levelOf } from '../state/membership.js'
 import { note, sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
@@ -50,6 +51,7 @@ export function connectionUp(turn: Turn, node: NodeId): void {
   way.told = ''
   peer.connected = true
   introduce(turn, peer)
+  trustLeadersAgain(turn, node)
 }
 
 export function connectionDown(turn: Turn, node: NodeId): void {
@@ -57,6 +59,7 @@ export function connectionDown(turn: Turn, node: NodeId): void {
   if (peer === undefined) return
   peer.way.direct = false
   followWays(turn)
+  lookForLostLeaders(turn)
 }
 
 /** Looks for each peer whether the way to it is still there, and for another where it is not. */
@@ -188,10 +191,11 @@ export function welcomedDirectly(turn: Turn, peer: Peer): void {
 
 const hasAskedDirectly = ({ through, askAt }: Way): boolean => through !== null && askAt === Infinity
 
-export function receiveReaches({ state }: Turn, from: NodeId, reached: readonly ReachedPeer[]): void {
-  const peer = state.peers.get(from)
-  if (peer !== undefined)
-    peer.way.reaches = new Map(reached.map(({ node, connection }) => [node, connection]))
+export function receiveReaches(turn: Turn, from: NodeId, reached: readonly ReachedPeer[]): void {
+  const peer = turn.state.peers.get(from)
+  if (peer === undefined) return
+  peer.way.reaches = new Map(reached.map(({ node, connection }) => [node, connection]))
+  if (hasDetours(turn.state)) lookForLostLeaders(turn)
 }
 
 function tellReached(turn: Turn): void {

@@ -66,6 +66,7 @@ export const emptyGroup = (
   durableApplied: 0,
   logBytes: createLogBytes(recovered.lastIndex, catchUpBytes, recovered.meanEntryBytes),
   ledTerm: 0,
+  ledSince: 0,
   makesWayAt: 0,
   knownLeader: NO_REPLICA,
   heard: new Map(),

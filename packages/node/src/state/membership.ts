@@ -4,6 +4,7 @@ import {
   META_GROUP,
   type Level,
   type Member,
+  type Millis,
   type NodeId,
   type ReplicaId,
 } from '@kvorum/model'
@@ -83,6 +84,12 @@ export function membersOf(state: NodeState): Member[] {
 /** This node is slow or short of disk space. It would hand a leadership straight back, and each transfer blocks writes. */
 export const shouldNotLead = ({ slowness, diskRoom }: NodeState): boolean =>
   slowness.cause !== null || diskRoom.room !== 'enough'
+
+/** Another member that is there and has not said that it should not lead. */
+export function isWell({ peers }: NodeState, now: Millis, node: NodeId | null): boolean {
+  const peer = node === null ? undefined : peers.get(node)
+  return peer !== undefined && peer.connected && peer.trusted && now >= peer.slowUntil
+}
 
 /** Whether the members' log has this node as a learner; its groups may be slower to make a voter of it. */
 export const isLearnerMember = (state: NodeState): boolean =>

@@ -240,6 +240,8 @@ export interface Group {
   quarantined: string | null
   /** The last role change that was acted upon. */
   ledTerm: Term
+  /** When that leadership began. */
+  ledSince: Millis
   /** A replica that goes keeps the leadership until then; see makeWay. */
   makesWayAt: Millis
   knownLeader: ReplicaId

@@ -210,6 +210,8 @@ export interface NodeLimits {
   readonly catchUpBytes: number
   /** Infinity: no replica ever lags, not even after a snapshot, as in older releases. */
   readonly lagEntriesMax: number
+  /** Infinity: a closed connection shortens no timeout, as in older releases. */
+  readonly lostPeerWaitMs: Millis
   /** Applied entries after which the log's start is purged (etcd: --snapshot-count). */
   readonly snapshotEntries: number
   /** The same in bytes of the log, whichever comes first. */

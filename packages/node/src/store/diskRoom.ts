@@ -12,6 +12,7 @@ import { unwrittenEntries } from '@kvorum/raft'
 import { failCall, type Call } from '../calls/calls.js'
 import { awaitLeader } from '../calls/stages.js'
 import { handOver } from '../consensus/consensus.js'
+import { isWell } from '../state/membership.js'
 import { note, type Group, type NodeState, type Turn } from '../state/state.js'
 
 /**
@@ -31,7 +32,7 @@ export interface DiskRoom {
   askAt: Millis
   /** ...and not while it has not answered. */
   asking: boolean
-  /** Leaderships are given away no more often than this: the others may have no room either. */
+  /** Leaderships are given to members that may have no room either no more often than this. The duties hand over to the others. */
   handOverAt: Millis
   /** Of clients, written although the disk was full, because something that cannot wait came behind it. */
   clientBytes: number
@@ -111,10 +112,19 @@ function giveAway(turn: Turn): void {
 /** Whether the leader's disk has no room for the call, which then waits for the next leader or is refused. */
 export function isLeftOut(turn: Turn, group: Group, call: Call): boolean {
   if (turn.state.diskRoom.room === 'enough' || !takesRoom(group, call.request)) return false
-  if (group.raft === null || group.raft.transfer === null) failCall(turn, call, 'diskFull')
+  if (!expectsSuccessor(turn, group)) failCall(turn, call, 'diskFull')
   else if (call.origin.kind === 'peer') failCall(turn, call, 'notLeader')
   else awaitLeader(turn, group, call)
   return true
+}
+
+/** A leader that has just been elected cannot hand over until a follower has caught up with it. */
+function expectsSuccessor({ state, now }: Turn, { raft, ledSince }: Group): boolean {
+  if (raft === null) return false
+  if (raft.transfer !== null) return true
+  if (now >= ledSince + state.options.electionTimeoutMs) return false
+  const { replicas, voters } = raft.config
+  return replicas.some(({ id, node }) => voters.includes(id) && isWell(state, now, node))
 }
 
 function takesRoom({ range }: Group, request: ClientRequest): boolean {

@@ -6,6 +6,7 @@ import {
   type TransactionId,
 } from '@kvorum/model'
 import { orphanAsks, type DecisionRecord, type Prepared } from '@kvorum/placement'
+import { isLost, lostPeerWait } from '../consensus/lostLeaders.js'
 import { leads } from '../state/membership.js'
 import { firstIdOf } from '../state/startIds.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
@@ -17,6 +18,7 @@ import type { Watched } from './orphanState.js'
  * what became of the transaction, which is aborted if it is not decided; and the leader of a primary whose record has
  * been there for too long brings the transaction to its end. What both do twice, or a coordinator that was only slow
  * does as well, has no effect. A coordinator that has started again since goes on with nothing: that is known at once.
+ * One whose connections have closed gets only the time to reconnect.
  */
 /** A coordinator that lives needs a few rounds among the shards. */
 const HELD_MS = 1_000
@@ -40,6 +42,16 @@ function isHeard({ state: { identity, peers }, now }: Turn, coordinator: Incarna
   )
 }
 
+/** Members whose connections have closed, and that have had their time to reconnect. */
+function deadCoordinators({ state, now }: Turn): Incarnation[] {
+  const dead: Incarnation[] = []
+  for (const peer of state.peers.values()) {
+    if (peer.record !== null && isLost(state, peer) && now - peer.way.lostAt > lostPeerWait(state))
+      dead.push(peer.record.incarnation)
+  }
+  return dead
+}
+
 /** Called from time to time. */
 export function driveOrphans(turn: Turn, group: Group): void {
   const { orphans } = group
@@ -53,8 +65,11 @@ export function driveOrphans(turn: Turn, group: Group): void {
   const starts = presentStarts(turn.state)
   const isGone = ({ coordinator, sequence }: TransactionId): boolean =>
     sequence < (starts.get(coordinator) ?? 0)
+  const dead = deadCoordinators(turn)
   const isHeldTooLong = (id: TransactionId, ms: Millis): boolean =>
-    isGone(id) || (ms >= HELD_MS && (ms >= HELD_FOR_LIVING_MS || !isHeard(turn, id.coordinator)))
+    isGone(id) ||
+    dead.includes(id.coordinator) ||
+    (ms >= HELD_MS && (ms >= HELD_FOR_LIVING_MS || !isHeard(turn, id.coordinator)))
   const isKeptTooLong = (id: TransactionId, ms: Millis): boolean => isGone(id) || ms >= RECORD_MS
   watch(turn, orphans.held, prepared, isHeldTooLong, (held, watched) =>
     askPrimary(turn, group, held, watched),

@@ -1,7 +1,7 @@
 import type { Level, Millis, NodeId } from '@kvorum/model'
 import { setReluctant } from '@kvorum/raft'
-import { shouldNotLead } from '../state/membership.js'
-import { note, sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
+import { isWell, shouldNotLead } from '../state/membership.js'
+import { note, sendTo, type Group, type Turn } from '../state/state.js'
 
 /**
  * Whether this member's disk or event loop is slow. If so it gives its leaderships to members that are not, and leaves
@@ -134,10 +134,4 @@ export function leaveElections({ state, now }: Turn, share: Iterable<Group>): vo
   const groups = isSlow || state.slowness.leavesElections ? state.groups.values() : share
   state.slowness.leavesElections = isSlow
   for (const { raft } of groups) if (raft !== null) setReluctant(raft, isSlow)
-}
-
-/** Another member that is there and has not said that it is slow. */
-export function isWell({ peers }: NodeState, now: Millis, node: NodeId | null): boolean {
-  const peer = node === null ? undefined : peers.get(node)
-  return peer !== undefined && peer.connected && peer.trusted && now >= peer.slowUntil
 }

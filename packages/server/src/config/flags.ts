@@ -98,7 +98,7 @@ const MEMBER_FLAGS = {
     1000,
     { least: 25, most: 50_000 },
     'ms',
-    'Milliseconds without a leader before an election; at least 5 heartbeats, the same on all members.',
+    'Milliseconds before a silent leader is replaced; at least 5 heartbeats, the same on all members.',
   ),
   'snapshot-count': zeroIsDefault(
     capped(

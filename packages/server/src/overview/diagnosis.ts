@@ -294,7 +294,7 @@ function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
       : warning(
           'leaderChanges',
           `The leader has changed ${elections} times in 15 minutes.`,
-          'The network, a disk or a processor is too slow for --election-timeout: kvorum events',
+          'Connections break, or the network, a disk or a processor is too slow for --election-timeout: kvorum events',
         )),
     ...fullQuotas(members),
     ...hot.flatMap(shard =>

@@ -370,4 +370,16 @@ export const MUTANTS: readonly Mutant[] = [
     draw: 16,
     seeds: [3],
   },
+  {
+    id: 'M118',
+    title: 'a follower that has lost its connection to the leader still ignores pre-votes',
+    file: 'raft/dist/election.js',
+    text: '!raft.doubtsLeader && ',
+    replacement: '',
+    profile: 'failovers',
+    draw: 17,
+    virtualSeconds: 16,
+    seeds: [1],
+    breaks: 'I70',
+  },
 ]

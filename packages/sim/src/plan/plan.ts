@@ -121,6 +121,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       scanningReadsMax: tuning.scanningReadsMax ?? LIMITS.scanningReadsMax,
       largeReadsMax: tuning.largeReadsMax ?? LIMITS.largeReadsMax,
       lagEntriesMax: tuning.lagEntriesMax ?? (draw < 15 ? Infinity : LIMITS.lagEntriesMax),
+      lostPeerWaitMs: draw < 17 ? Infinity : LIMITS.lostPeerWaitMs,
       snapshotPageRowsMax: tuning.pageRowsMax,
       pageBytesMax: tuning.pageBytesMax,
     },

@@ -18,6 +18,7 @@ export const PROFILE_PURPOSES = {
   upkeep: 'Automatic compaction and data checks, during partitions and crashes.',
   links: 'Cuts one link at a time, and limits how long clients may go without an answer.',
   blackouts: 'Kills all members at once, with the same kind of limit as links.',
+  failovers: 'Kills one leader at a time, and limits how long its groups may go without one.',
   sessions: 'Exactly-once writes across shards.',
   shardDisks:
     "Damages one member's log and rows during splits and moves, and replaces the member if its log is beyond repair. Spares the last log batch, where damage looks like a torn write.",

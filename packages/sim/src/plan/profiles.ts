@@ -292,6 +292,12 @@ export function applyProfile(
       const blackout = { every: 4 * SECOND, lastsMax: 300 * MILLISECOND }
       return { ...links, faults: { ...links.faults, cutLink: NEVER, blackout } }
     }
+    case 'failovers': {
+      const links = applyProfile(drawn, 'links', random, draw)
+      const placed = own.chance(0.4) ? { nodes: 5, replicas: 3, dataGroups: 4, wideWatches: true } : {}
+      const cluster = { ...links.cluster, ...placed, failsOver: true }
+      return { ...links, cluster, faults: { ...links.faults, cutLink: NEVER } }
+    }
     case 'elections':
       return {
         ...swarm,

@@ -45,10 +45,11 @@ export interface SwarmOptions {
  *    14   no move shrinks a shard that may lose a log to damage; a newcomer that was removed keeps its disk
  *    15   replicas lag, and leave their reads to the leader
  *    16   level 11; until then members run at level 10
+ *    17   followers that have lost the connection to their leader campaign early
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 16
+export const NEWEST_DRAW: Draw = 17
 
 export interface ClusterOptions {
   readonly nodes: number
@@ -67,6 +68,8 @@ export interface ClusterOptions {
   readonly moveLeaderEvery?: Micros
   /** A member that waits for a snapshot is made the leader of the meta group in the middle of a split. */
   readonly handsOver?: boolean
+  /** Leaders are killed one at a time, and must be replaced long before an election timeout is over. */
+  readonly failsOver?: boolean
   /** The cluster goes back and forth between two members and one, and each removal comes with a split. */
   readonly pairs?: boolean
   /** With a merge instead. */
