@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util'
 import { backups } from './big/backups.js'
 import { manyDeletions } from './big/deletions.js'
+import { failover } from './big/failover.js'
 import { longHistory } from './big/history.js'
 import { manyKeys } from './big/keys.js'
 import { manyLeases } from './big/leases.js'
@@ -17,7 +18,7 @@ import { positive } from './options.js'
 
 /** Many keys, watchers, leases and revisions, each beside a small number of them in the same run. */
 const USAGE = `npm run bench:big -- [options]
-  --only NAME        keys, watchers, stalled, prefixes, shards, leases, deletions, history, outage, logs, move or backups
+  --only NAME        keys, watchers, stalled, prefixes, shards, leases, deletions, history, outage, logs, failover, move or backups
   --keys N           compared with a hundredth of them (10000000; needs up to 15 GB of disk)
   --distinct-values  the keys get values that cannot be compressed
   --watchers N       of one key, compared with a tenth of them (10000)
@@ -29,6 +30,7 @@ const USAGE = `npm run bench:big -- [options]
   --history N        revisions in a hundred shards that a member gets as snapshots, compared with a tenth (500000)
   --outage N         shards that are written while a member is down, compared with a tenth (300)
   --logs N           puts to a hundred shards before a member restarts, compared with a tenth (600000)
+  --failover N       shards while a leader is killed, compared with a tenth of them and with one (300)
   --move N           keys of a busy shard that moves to a fourth member (600000)
   --backups N        keys in a snapshot file, made by members that have all shards or only some (200000)`
 
@@ -45,6 +47,7 @@ const { values } = parseArgs({
     history: { type: 'string', default: '500000' },
     outage: { type: 'string', default: '300' },
     logs: { type: 'string', default: '600000' },
+    failover: { type: 'string', default: '300' },
     move: { type: 'string', default: '600000' },
     backups: { type: 'string', default: '200000' },
     'distinct-values': { type: 'boolean', default: false },
@@ -61,6 +64,7 @@ const TRIALS = {
   history: longHistory,
   outage,
   logs: longLogs,
+  failover,
   move: busyMove,
   backups,
   keys: (clusters: Clusters, count: number) => manyKeys(clusters, count, values['distinct-values']),

@@ -27,16 +27,24 @@ export function metricMax(text: string, name: string, label = ''): number {
 /** Reads the nodes' metrics from time to time and remembers the longest turn of any of them. */
 export class TurnWatch {
   #max = NaN
+  #trial = ''
 
-  /** The event-loop delay since the last look: the worst node's 99.9th percentile, in seconds. */
-  async look(cluster: Cluster): Promise<number> {
+  /** The event-loop delay since the last look: the worst node's 99.9th percentile, in seconds. `trial`: what ran since then. */
+  async look(cluster: Cluster, trial: string): Promise<number> {
+    const before = this.#max
     let delay = NaN
     for (let index = 0; index < cluster.size; index++) {
       const text = await cluster.metrics(index)
       this.#max = maxOf(this.#max, metricMax(text, METRIC.turnCpuMax))
       delay = maxOf(delay, metricMax(text, METRIC.eventLoopDelay, 'quantile="0.999"'))
     }
+    if (!Object.is(this.#max, before)) this.#trial = trial
     return delay
+  }
+
+  /** Where the longest turn was seen. */
+  get trial(): string {
+    return this.#trial
   }
 
   get maxSeconds(): number {

@@ -126,7 +126,7 @@ async function measureAll(settings: Settings, clusters: Clusters, trials: Trials
   const space = { prefix: 'many/', keys: settings.keys, valueBytes: 256 }
   await trials.shared(targets.load, async cluster => {
     const measured = await loadMany(cluster, space)
-    await turns.look(cluster)
+    await turns.look(cluster, 'writing the keys')
     return measured
   })
   await trials.shared(targets.restart, cluster => restarts(cluster, space))
@@ -134,11 +134,11 @@ async function measureAll(settings: Settings, clusters: Clusters, trials: Trials
   await trials.shared(targets.deleteMemory, async cluster => {
     const measured = await deleteMany(cluster, space)
     pause = measured.pause
-    await turns.look(cluster)
+    await turns.look(cluster, 'restart or DeleteRange')
     return measured.memory
   })
   trials.tell(targets.deletePause, pause)
-  trials.tell(targets.turn, { value: turns.maxSeconds * 1_000 })
+  trials.tell(targets.turn, { value: turns.maxSeconds * 1_000, note: turns.trial })
 }
 
 async function main(): Promise<void> {

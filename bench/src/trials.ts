@@ -145,7 +145,7 @@ async function leadersSpread(cluster: Cluster): Promise<void> {
 export async function killedLeaders(cluster: Cluster, turns: TurnWatch): Promise<Measured> {
   let worst = 0
   for (let i = 0; i < REPEATS; i++) {
-    await turns.look(cluster)
+    await turns.look(cluster, 'start or failover')
     const leader = await cluster.leader()
     const { pauseMs } = await whilePutting(cluster, () => cluster.stop(leader, 'SIGKILL'))
     worst = Math.max(worst, pauseMs)
@@ -157,7 +157,7 @@ export async function killedLeaders(cluster: Cluster, turns: TurnWatch): Promise
 
 /** Each node in turn: SIGTERM, start, healthy. The longest pause of puts over all of it. */
 export async function rollingRestart(cluster: Cluster, turns: TurnWatch): Promise<Measured> {
-  await turns.look(cluster)
+  await turns.look(cluster, 'start or failover')
   const { pauseMs, ok, failed } = await whilePutting(cluster, async prober => {
     for (let node = 0; node < cluster.size; node++) {
       await cluster.stop(node, 'SIGTERM')
@@ -175,10 +175,10 @@ export async function eventLoopAtLoad(cluster: Cluster, turns: TurnWatch): Promi
   for (let node = 0; node < cluster.size; node++) connections.push(await cluster.connect(node))
   const requests = randomPuts({ prefix: 'load/', keys: 10_000, valueBytes: 256 }, 1)
   const peak = await closedLoop({ warmupMs: 1_500, measureMs: 4_000, requests, connections }, 256, {})
-  await turns.look(cluster)
+  await turns.look(cluster, 'restart or peak load')
   const rate = Math.floor(peak.perSecond * 0.7)
   const load = await openLoop({ warmupMs: 500, measureMs: 10_000, requests, connections }, rate, {})
-  const delay = await turns.look(cluster)
+  const delay = await turns.look(cluster, '70 % of peak load')
   for (const connection of connections) connection.close()
   const note = `${rate} puts a second, p99 ${load.p99.toFixed(1)} ms, ${load.failed} failed`
   return { value: delay * 1_000, note }
