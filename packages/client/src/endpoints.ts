@@ -4,6 +4,7 @@ import type { Clock } from './clock.js'
 import { parseEndpoint, type Target } from './endpoint.js'
 import { closedError, notConnected } from './error.js'
 import type { Ask } from './servers/ask.js'
+import { firstConnected } from './servers/connecting.js'
 import type { Discovery } from './servers/discovery.js'
 import { probe } from './servers/probe.js'
 import type { Route } from './servers/route.js'
@@ -108,10 +109,13 @@ export class Endpoints {
     failures: string[],
   ): Promise<Target | null> {
     for (let target = first; target !== null; target = this.#pick(tried, route)) {
-      const failure = await target.ready(nextWaitMs())
-      if (failure === null) return target
-      failures.push(failure)
       tried.add(target)
+      const others = this.#all.filter(
+        each => !tried.has(each) && !each.standing.avoided && mayServe(each, route),
+      )
+      const reached = await firstConnected(target, others, nextWaitMs())
+      if (typeof reached !== 'string') return reached
+      failures.push(reached)
     }
     return null
   }
@@ -124,7 +128,7 @@ export class Endpoints {
       const each = all[(this.#turn + 1 + at) % all.length]!
       if (tried.has(each)) continue
       // Every state is read, so that every lost connection is set going again.
-      const rank = each.standing.isLearner && route?.mayBeOld !== true ? 5 : this.#rankOf(each)
+      const rank = mayServe(each, route) ? this.#rankOf(each) : 5
       if (rank < best) among = []
       best = Math.min(best, rank)
       if (rank === best) among.push(each)
@@ -164,7 +168,18 @@ export class Endpoints {
   /** A question of our own finds out whether a server can be used again, not somebody's call. */
   #tryAgain(target: Target): void {
     if (this.ask === null || this.#all.length === 1) target.standing.readmit()
-    else void probe(target, this.ask)
+    else void probe(target, this.ask).then(isSilent => isSilent && this.#moveWatches(target))
+  }
+
+  /**
+   * They would otherwise stay until a ping fails. Without progress reports that is the lesser evil: a quiet watch would resume from a
+   * revision that may be compacted.
+   */
+  #moveWatches({ standing }: Target): void {
+    const isWell = (each: Target): boolean =>
+      each.state === connectivityState.READY && !each.standing.avoided && mayServe(each, null)
+    if (!standing.hidesProgress && standing.avoided && this.#all.some(isWell))
+      for (const watch of standing.watches) watch.abort()
   }
 
   /** Goes over to these servers; `isMore`: and keeps the others. Calls that are under way on one that goes are finished. */
@@ -226,5 +241,8 @@ export class Endpoints {
     this.#aside.clear()
   }
 }
+
+const mayServe = ({ standing }: Target, route: Route | null): boolean =>
+  !standing.isLearner || route?.mayBeOld === true
 
 const addressOf = ({ endpoint }: Found): string => parseEndpoint(endpoint).target

@@ -74,3 +74,6 @@ export const invalid = (message: string): KvorumError => new KvorumError('ERR_KV
 /** No server has seen the request, whatever it was. */
 export const notConnected = (message: string, cause?: unknown): KvorumError =>
   new KvorumError('ERR_KV_NOT_CONNECTED', message, { retryable: true, cause })
+
+export const isIndeterminate = (error: unknown): error is KvorumError =>
+  error instanceof KvorumError && error.indeterminate

@@ -1,3 +1,4 @@
+import type { Clock } from './clock.js'
 import { closedError, KvorumError } from './error.js'
 import { Renewer, type Renewal } from './renewer.js'
 import type { Transport } from './transport.js'
@@ -20,6 +21,10 @@ export class KeepAlive {
 
   constructor(transport: Transport) {
     this.#transport = transport
+  }
+
+  get clock(): Clock {
+    return this.#transport.settings.clock
   }
 
   add(renewal: Renewal): void {

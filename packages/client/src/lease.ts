@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events'
+import type { Clock } from './clock.js'
 import { closedError, KvorumError } from './error.js'
 import type { KeepAlive } from './keepAlive.js'
 import type { Renewal } from './renewer.js'
@@ -20,6 +21,7 @@ export class Lease extends EventEmitter<LeaseEvents> {
   readonly #renewal: Renewal
   readonly #revoke: (id: bigint) => Promise<void>
   readonly #lost = new AbortController()
+  #isReleased = false
 
   /** @internal */
   constructor(
@@ -52,6 +54,16 @@ export class Lease extends EventEmitter<LeaseEvents> {
     return this.#lost.signal
   }
 
+  /** @internal */
+  get clock(): Clock {
+    return this.#keepAlive.clock
+  }
+
+  /** It is no longer renewed, because it was released or revoked. @internal */
+  get isReleased(): boolean {
+    return this.#isReleased
+  }
+
   /** Stops the work that depends on the lease, without reporting the lease as lost. @internal */
   abortSignal(reason: KvorumError): void {
     this.#lost.abort(reason)
@@ -64,6 +76,7 @@ export class Lease extends EventEmitter<LeaseEvents> {
 
   /** Stops renewing the lease without revoking it. When its TTL runs out, it expires and its keys are deleted. */
   release(): void {
+    this.#isReleased = true
     this.#keepAlive.remove(this.#renewal)
   }
 

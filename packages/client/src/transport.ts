@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js'
+import type { ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js'
 import { LIMITS } from '@kvorum/model'
 import { ERRORS, type Init } from '@kvorum/protocol'
 import { AskedLearner, atOnce, Attempts, TokenRefused } from './attempts.js'
@@ -20,6 +20,7 @@ import { Convoy } from './pipe/convoy.js'
 import { Ways } from './pipe/way.js'
 import { send, type Attempt } from './send.js'
 import { SendWindow } from './sendWindow.js'
+import { invitesProgress } from './watchStreams/progress.js'
 
 /** A server refuses the token, not the request: worth one more attempt with a fresh token. */
 const TOKEN_REFUSED: ReadonlySet<string> = new Set([
@@ -55,8 +56,8 @@ const detailsIn = (reason: string): string => reason.replace(/^rpc error: code =
 
 export type Stream<Request, Response> = ClientDuplexStream<Init<Request>, Response>
 
-/** 'oneWatch': it carries a single watch, and so it may be part of a shared stream. */
-export type StreamUse = 'oneWatch' | 'any'
+/** 'oneWatch': it carries a single watch, and so it may be part of a shared stream. 'loneWatch': the same, but it may not. */
+export type StreamUse = 'oneWatch' | 'loneWatch' | 'any'
 
 export interface OpenStream<Request, Response> {
   readonly stream: Stream<Request, Response>
@@ -207,9 +208,14 @@ export class Transport {
     // Closing the channel leaves its streams alone, and with them the process.
     const canceller: Follower = { abort: () => stream.cancel() }
     follow(this.closing, canceller)
+    if (use !== 'any') {
+      endpoint.standing.watches.add(canceller)
+      stream.once('metadata', (told: Metadata) => (endpoint.standing.hidesProgress = !invitesProgress(told)))
+    }
     const stopFollowing = this.#endpoints.keepFollowing()
     stream.on('status', () => {
       unfollow(this.closing, canceller)
+      endpoint.standing.watches.delete(canceller)
       stopFollowing?.()
     })
     return {

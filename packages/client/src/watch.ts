@@ -206,7 +206,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
           await this.#receive(response)
         }
         // A shared stream ends without an error for a watch that cannot stay in it.
-        this.#use = 'any'
+        this.#use = 'loneWatch'
       } catch (error) {
         throw isServiceError(error) ? fail(error) : error
       } finally {

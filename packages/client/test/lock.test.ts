@@ -16,6 +16,8 @@ class QueueServer {
   >()
   /** Answers to joining that get lost, after it was done. */
   lostAnswers = 0
+  /** Revocations that get lost before they are applied. */
+  lostRevocations = 0
   #revision = 1
   #lease = 10n
   readonly #watches = new Set<{ readonly key: string; readonly stream: FakeStream<typeof WATCH> }>()
@@ -72,6 +74,8 @@ class QueueServer {
   }
 
   #revoke(lease: bigint) {
+    if (this.lostRevocations-- > 0)
+      return { code: status.UNAVAILABLE, details: 'etcdserver: request timed out' }
     for (const [name] of [...this.keys].filter(([, each]) => each.lease === lease)) {
       this.keys.delete(name)
       this.#revision++
@@ -133,6 +137,19 @@ t.test('a lost answer costs nobody his place, and who gives up leaves the queue'
   t.equal(queue.keys.size, 1)
   t.equal(first.signal.aborted, false)
   await t.rejects(db.lock('l', { tll: 5 } as never), { code: 'ERR_KV_INVALID_ARGUMENT' })
+})
+
+t.test('a waiter that gives up leaves the queue even if its first revocation is lost', async t => {
+  const { queue, db } = await start(t)
+  await db.lock('l')
+  const enough = new AbortController()
+  const second = db.lock('l', { signal: enough.signal })
+  await until(() => queue.waiting === 1, 'the second waits')
+  queue.lostRevocations = 1
+  enough.abort(new Error('enough'))
+  await t.rejects(second, { message: 'enough' })
+  await until(() => queue.keys.size === 1, 'its key is gone')
+  t.equal(queue.server.count('etcdserverpb.Lease/LeaseRevoke'), 2)
 })
 
 t.test('a key that nobody waits with is named, and not waited for', async t => {

@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { connect, KvorumClient, KvorumError, type ConnectOptions, type KvorumErrorCode } from '@kvorum/client'
@@ -71,6 +73,31 @@ t.test('servers that do not take the connection share the timeout of a call', as
   t.teardown(() => db.close())
   await t.rejects(db.get('k', { timeoutMs: 300 }), { code: 'ERR_KV_NOT_CONNECTED' })
   t.same(waits, [200, 100, 0])
+})
+
+/** The address of a server whose connections never get ready. */
+async function mute(t: Test): Promise<string> {
+  const sockets: Socket[] = []
+  const server = createServer(socket => sockets.push(socket.on('error', () => {}))).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  t.teardown(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+t.test('a server that does not take the connection does not keep a call from one that does', async t => {
+  const server = await FakeServer.start(t)
+  server.unary(PUT, () => ({}))
+  const endpoints = [server.endpoint, await mute(t)]
+  for (const each of [endpoints, endpoints.toReversed()]) {
+    const patient = { connectTimeoutMs: HOUR_MS, timeoutMs: HOUR_MS, exactlyOnce: false }
+    const db = new KvorumClient({ endpoints: each, ...patient })
+    t.teardown(() => db.close())
+    await ended(db.put('k', 'v'))
+  }
+  t.equal(server.count(PUT), 2)
 })
 
 t.test('a watch ends at once while it waits for a token', async t => {

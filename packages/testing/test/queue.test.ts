@@ -182,3 +182,33 @@ for (const [seed, exactlyOnce] of each(4, at => [at + 1, at % 2 === 0] as const)
       t.same(shared, [])
     })
   })
+
+t.test('a release that is refused for good is given up once its lease is left to expire', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const lock = await db.lock('l')
+    const fenced = db.fenced(lock)
+    const queue = fenced.queue('q')
+    await queue.add('job')
+    const job = await queue.take()
+    await lock.release()
+    await t.rejects(job.release(), { code: 'ERR_KV_LOCK_LOST' })
+    await clock.sleep(30_000)
+    t.equal(await claimsIn(db), 0)
+    const sent = t.capture(fenced, 'txn', () => Promise.reject(UNSENT))
+    await clock.sleep(30_000)
+    t.equal(sent().length, 0)
+  })
+})
+
+t.test('a release outlasts a long outage', async t => {
+  await simulate(ONE_NODE, async ({ db, clock, faults }) => {
+    await fill(db, 1)
+    const job = await db.queue('q', { ttl: 300 }).take()
+    faults.crash('node-1')
+    await t.rejects(job.release())
+    await clock.sleep(30_000)
+    faults.heal()
+    await clock.sleep(20_000)
+    t.equal(await claimsIn(db), 0)
+  })
+})

@@ -1,7 +1,7 @@
 import { utf8 } from '@kvorum/model'
 import { backoffMs, RETRY_DEFAULT } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
-import { inDoubt, isClosedError, KvorumError } from '../error.js'
+import { inDoubt, isClosedError, isIndeterminate, KvorumError } from '../error.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { compare, op, type OperationResult, type Txn } from '../txn.js'
@@ -76,7 +76,7 @@ export class Bid {
   /** Gives back whatever it has claimed. A claim that no Job stands for would hide its job for as long as the lease is renewed. */
   withdraw(): Promise<void> {
     const success = this.#candidates.map(({ claim }) => op.txn(unclaim(claim, this.token)))
-    return untilApplied(this.#db, { success }, this.#lease.signal)
+    return untilApplied(this.#db, { success }, this.#lease)
   }
 }
 
@@ -85,20 +85,25 @@ function placeIn(result: OperationResult | undefined, place: number): number {
   return result.succeeded ? place : placeIn(result.results[0], place + 1)
 }
 
-export const isIndeterminate = (error: unknown): boolean =>
-  error instanceof KvorumError && error.indeterminate
-
 /** Deletes the claim if it is still the one with this token. */
 export const unclaim = (key: Uint8Array, token: string): Txn => ({
   compares: [compare.value({ key }, '=', token)],
   success: [op.delete(key)],
 })
 
-/** Sends a transaction that is safe to repeat until it is answered or the client is closed. Rejects if the signal is aborted. */
-export async function untilApplied(db: Keyspace, txn: Txn, signal: AbortSignal): Promise<void> {
+/**
+ * Repeats a transaction that deletes claims until it is applied or the client is closed. A refusal is final only once their lease is
+ * left to expire. Rejects if the lease is lost.
+ */
+export async function untilApplied(db: Keyspace, txn: Txn, lease: Lease): Promise<void> {
   const { clock } = db
+  const { signal } = lease
+  const isLast = (error: unknown): boolean => isClosedError(error) || (lease.isReleased && isRefusal(error))
   for (let failures = 1; ; failures++) {
-    if (await db.txn(txn, { signal }).then(() => true, isClosedError)) return
+    if (await db.txn(txn, { signal }).then(() => true, isLast)) return
     await sleep(clock, backoffMs(RETRY_DEFAULT, failures, clock.random()), signal)
   }
 }
+
+const isRefusal = (error: unknown): boolean =>
+  error instanceof KvorumError && !error.retryable && !error.indeterminate

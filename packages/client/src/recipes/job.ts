@@ -2,6 +2,7 @@ import { fromUtf8 } from '@kvorum/model'
 import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
 import type { Keyspace } from '../keyspace.js'
+import type { Lease } from '../lease.js'
 import { compare, op } from '../txn.js'
 import { unclaim, untilApplied } from './bid.js'
 import { untilKnown } from './place.js'
@@ -10,6 +11,7 @@ import { untilKnown } from './place.js'
 interface Claim {
   readonly key: Uint8Array
   readonly token: string
+  readonly lease: Lease
   /** The claim no longer needs its lease. */
   readonly end: () => void
 }
@@ -24,9 +26,9 @@ export class Job {
   readonly #claim: Claim
 
   /** @internal */
-  constructor(db: Keyspace, entry: Entry, claim: Claim, signal: AbortSignal) {
+  constructor(db: Keyspace, entry: Entry, claim: Claim) {
     this.value = entry.value
-    this.signal = signal
+    this.signal = claim.lease.signal
     this.#db = db
     this.#key = entry.key
     this.#claim = claim
@@ -65,7 +67,7 @@ export class Job {
       await untilKnown(this.#db, txn, undefined)
     } catch (error) {
       // Other jobs may keep the lease alive, and then the claim would never expire.
-      untilApplied(this.#db, txn, this.signal).catch(() => undefined)
+      untilApplied(this.#db, txn, this.#claim.lease).catch(() => undefined)
       throw error
     }
   }

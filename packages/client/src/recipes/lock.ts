@@ -1,6 +1,6 @@
 import { EMPTY } from '@kvorum/model'
 import type { Entry } from '../entry.js'
-import { invalid, KvorumError } from '../error.js'
+import { invalid, type KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
@@ -10,6 +10,7 @@ import { nextChange } from './changes.js'
 import { untilFewer } from './departures.js'
 import { nearTheFront } from './localLine.js'
 import { confirmPlace, folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
+import { revoke } from './revoke.js'
 
 export type LockOptions = PlaceOptions
 
@@ -42,26 +43,11 @@ export class Lock {
 
   /** Releases the lock, so that the next waiter can acquire it. If it rejects, the lock is freed when its TTL ends. */
   release(): Promise<void> {
-    return revoke(this.#lease, RELEASE_ATTEMPTS)
+    return revoke(this.#lease)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release()
-  }
-}
-
-const RELEASE_ATTEMPTS = 4
-
-/** The servers chose the lease's id and will not use it again, so repeating a revocation whose response was lost is safe. */
-async function revoke(lease: Lease, attempts: number): Promise<void> {
-  try {
-    await lease.revoke()
-  } catch (error) {
-    const wasLost =
-      error instanceof KvorumError && error.indeterminate && error.code !== 'ERR_KV_DEADLINE_EXCEEDED'
-    if (!wasLost || attempts === 1) throw error
-    // A later error could claim that nothing was applied.
-    await revoke(lease, attempts - 1).catch(() => Promise.reject(error))
   }
 }
 

@@ -7,6 +7,7 @@ import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { linkSignals } from '../linkedSignal.js'
 import { compare, op, type Txn, type TxnResult } from '../txn.js'
+import { revoke } from './revoke.js'
 
 /** Options for acquiring a lock or semaphore, holding a barrier, or joining an election. */
 export interface PlaceOptions {
@@ -68,8 +69,7 @@ export function confirmPlace({ key, revision }: Place, found: Entry | null): voi
 function leave(db: Keyspace, lease: Lease): Promise<void> {
   return new Promise(resolve => {
     const cancel = db.clock.timer(LEAVE_MS, resolve)
-    void lease
-      .revoke()
+    void revoke(lease)
       .then(resolve, () => resolve())
       .finally(cancel)
   })

@@ -1,6 +1,6 @@
 import { concatBytes, equalBytes, toKeyString, utf8 } from '@kvorum/model'
 import { newId } from '../clock.js'
-import { KvorumError } from '../error.js'
+import { isIndeterminate, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { unlessAborted } from '../linkedSignal.js'
@@ -9,7 +9,7 @@ import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
 import type { WatchEvent } from '../watch.js'
 import { Backlog } from './backlog.js'
-import { Bid, CANDIDATES_MAX, isIndeterminate } from './bid.js'
+import { Bid, CANDIDATES_MAX } from './bid.js'
 import { nextChange } from './changes.js'
 import { Contention } from './contention.js'
 import { Job } from './job.js'
@@ -187,7 +187,7 @@ export class Queue {
       // Null if somebody has deleted it by hand.
       const entry = won === undefined ? null : await this.#db.get(won.job, wait)
       if (entry !== null)
-        job = new Job(this.#db, entry, { key: won!.claim, token: bid.token, end: use.end }, lease.signal)
+        job = new Job(this.#db, entry, { key: won!.claim, token: bid.token, lease, end: use.end })
       return job
     } finally {
       if (job === null) withdraw(bid, placing).catch(() => undefined)

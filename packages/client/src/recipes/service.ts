@@ -24,6 +24,7 @@ import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
 import type { Instance } from './instances.js'
 import { again, folderOf, leaseFor } from './place.js'
+import { revoke } from './revoke.js'
 
 /** The timing of a health check. */
 interface CheckTimes {
@@ -116,7 +117,7 @@ export class Registration {
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#running
-    await this.#lease?.revoke()
+    if (this.#lease !== null) await revoke(this.#lease)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -131,7 +132,7 @@ export class Registration {
         this.#lease = lease
       })
     } catch (error) {
-      await lease.revoke().catch(() => undefined)
+      await revoke(lease).catch(() => undefined)
       throw error
     }
   }

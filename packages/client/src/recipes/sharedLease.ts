@@ -3,6 +3,7 @@ import type { KvorumError } from '../error.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { leaseFor } from './place.js'
+import { revoke } from './revoke.js'
 
 /** One holder's need for the lease. Ending it twice does no harm. */
 export interface LeaseUse {
@@ -50,9 +51,9 @@ export class SharedLease {
     const held = this.#lease
     this.#lease = null
     const lease = await held?.catch(() => null)
-    const all = [...new Set([lease, ...this.#retired])]
-    for (const each of all) each?.abortSignal(reason)
-    await Promise.all(all.map(async each => each?.revoke()))
+    const all = [...new Set([lease, ...this.#retired])].filter(each => each != null)
+    for (const each of all) each.abortSignal(reason)
+    await Promise.all(all.map(each => revoke(each)))
   }
 
   async #current(): Promise<Lease> {

@@ -7,15 +7,17 @@ import type { Ask } from './ask.js'
 /** What etcdctl asks for, too, to learn whether a server is healthy: it can answer only with a majority. */
 const HEALTH = { key: utf8('health') }
 
-/** Tries a server that was left out. */
-export async function probe(target: Target, ask: Ask): Promise<void> {
+/** Tries a server that was left out. Resolves with true if it does not respond at all. */
+export async function probe(target: Target, ask: Ask): Promise<boolean> {
   target.standing.probed()
   try {
     await ask(target, METHODS.range, HEALTH)
     target.standing.readmit()
+    return false
   } catch (error) {
     if (isAnswer(error)) target.standing.readmit()
     else target.standing.failed()
+    return error instanceof KvorumError && error.code === 'ERR_KV_DEADLINE_EXCEEDED'
   }
 }
 

@@ -16,6 +16,10 @@ const SMOOTHING = 0.2
 
 /** What the calls of this client tell of one server. */
 export class Standing {
+  /** The streams of the watches that it serves. */
+  readonly watches = new Set<{ readonly abort: () => void }>()
+  /** Like etcd, it has not invited its watches to ask how far they are. */
+  hidesProgress = false
   readonly #clock: Clock
   /** In a row. */
   #failures = 0

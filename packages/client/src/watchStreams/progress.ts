@@ -6,6 +6,8 @@ import type { Clock } from '../clock.js'
 /** Well below the minute after which proxies usually end a quiet stream. */
 const INTERVAL_MS = 20_000
 
+export const invitesProgress = (headers: Metadata): boolean => headers.get(PROGRESS_HEADER).length > 0
+
 /**
  * Calls `ask` regularly until the watch stream ends, so that it sends a progress request. That keeps the stream open behind a proxy,
  * and lets a watch of quiet keys resume from a recent revision.
@@ -23,7 +25,7 @@ export function keepAskingForProgress(stream: EventEmitter, clock: Clock, ask: (
     })
   }
   stream.once('metadata', (headers: Metadata) => {
-    if (!isOver && headers.get(PROGRESS_HEADER).length > 0) wait()
+    if (!isOver && invitesProgress(headers)) wait()
   })
   stream.once('status', () => {
     isOver = true
