@@ -75,9 +75,23 @@ export interface Clock {
   /** Milliseconds that never go back. */
   readonly now: () => number
   readonly sleep: (ms: number) => Promise<void>
+  /** Returns the function that cancels it. */
+  readonly timer: (ms: number, callback: () => void) => () => void
 }
 
-const REAL_CLOCK: Clock = { now: () => performance.now(), sleep }
+const REAL_CLOCK: Clock = {
+  now: () => performance.now(),
+  sleep,
+  timer: (ms, callback) => {
+    const timer = setTimeout(callback, Math.min(ms, TIMER_MAX_MS))
+    return () => clearTimeout(timer)
+  },
+}
+
+const TIMER_MAX_MS = 2 ** 31 - 1
+
+/** How long a renewal may take before another server is asked, so that there is time left for that. */
+const patienceFor = ({ TTL }: pb.LeaseKeepAliveResponse): number => Math.max((TTL * 1000) / 3, 1000)
 
 /**
  * Renewals of one lease, the first at once; ends when the lease is gone (its response has TTL 0). After a lost server or leader
@@ -90,10 +104,13 @@ export async function* keepAliveResponses(
   clock: Clock = REAL_CLOCK,
 ): AsyncGenerator<pb.LeaseKeepAliveResponse, void, undefined> {
   let deadline = clock.now() + firstMs
+  // 0 only says that the first renewal is not retried.
+  let patienceMs = firstMs > 0 ? firstMs : Infinity
   let mayRetry = isLostServer
   for (;;) {
     try {
-      for await (const response of renewalsAtOneServer(source, lease, clock)) {
+      for await (const response of renewalsAtOneServer(source, lease, patienceMs, clock)) {
+        patienceMs = patienceFor(response)
         deadline = clock.now() + response.TTL * 1000
         mayRetry = isRetryable
         yield response
@@ -109,17 +126,34 @@ export async function* keepAliveResponses(
 async function* renewalsAtOneServer(
   source: StreamSource,
   lease: LeaseId,
+  patienceMs: number,
   clock: Clock,
 ): AsyncGenerator<pb.LeaseKeepAliveResponse, void, undefined> {
   const stream = await source.stream('etcdserverpb.Lease/LeaseKeepAlive')
-  stream.send({ ID: lease })
-  for await (const response of stream) {
-    yield response
-    if (response.TTL <= 0) return
-    await clock.sleep((response.TTL * 1000) / 3)
+  let isLate = false
+  const renew = (withinMs: number): (() => void) => {
     stream.send({ ID: lease })
+    return clock.timer(withinMs, () => {
+      isLate = true
+      stream.cancel()
+    })
   }
-  throw new KvorumError('ERR_KV_UNAVAILABLE', 'the server closed the keep-alive stream', { retryable: true })
+  let answered = renew(patienceMs)
+  try {
+    for await (const response of stream) {
+      answered()
+      yield response
+      if (response.TTL <= 0) return
+      await clock.sleep((response.TTL * 1000) / 3)
+      answered = renew(patienceFor(response))
+    }
+  } catch (error) {
+    if (!isLate) throw error
+  } finally {
+    answered()
+  }
+  const reason = isLate ? 'did not answer the renewal in time' : 'closed the keep-alive stream'
+  throw new KvorumError('ERR_KV_UNAVAILABLE', `the server ${reason}`, { retryable: true })
 }
 
 /** A range in pieces of one revision; the last one has the header and the count. */

@@ -9,6 +9,9 @@ const LOST = new KvorumError('ERR_KV_UNAVAILABLE', 'connection dropped', { retry
 const NOBODY = new KvorumError('ERR_KV_NOT_CONNECTED', 'no server can be reached', { retryable: true })
 const DENIED = new KvorumError('ERR_KV_PERMISSION_DENIED', 'no')
 
+/** In a script: nothing more comes until the stream is canceled. */
+const SILENCE = {}
+
 /** Streams that answer from a script, one after the other; an Error is how a stream ends. */
 function source(
   message: 'etcdserverpb.WatchResponse' | 'etcdserverpb.LeaseKeepAliveResponse',
@@ -20,13 +23,16 @@ function source(
     const requests: unknown[] = []
     sent.push(requests)
     if (script instanceof Error) throw script
+    let cancel = (): void => undefined
+    const canceled = new Promise<void>(resolve => (cancel = resolve))
     const stream: RawStream<never, never> = {
       send: request => void requests.push(request),
       halfClose: () => undefined,
-      cancel: () => undefined,
+      cancel,
       [Symbol.asyncIterator]: async function* () {
         for (const each of script) {
           if (each instanceof Error) throw each
+          if (each === SILENCE) throw await canceled.then(() => LOST)
           yield codec(message).fromJson(each) as never
         }
       },
@@ -92,11 +98,21 @@ t.test('a watch fails where waiting does not help', async t => {
   t.match(responses, [{ created: true, canceled: true }], 'a refusal is handed on')
 })
 
-/** Renews lease 7, with a second for the first answer, on a clock that only sleeping moves. */
+/** Renews lease 7, with a second for the first answer, on a clock that moves only when there is nothing else to do. */
 async function renew(...scripts: Parameters<typeof source>[1]) {
   const { source: streams, sent } = source('etcdserverpb.LeaseKeepAliveResponse', scripts)
   let now = 0
-  const clock: Clock = { now: () => now, sleep: async ms => void (now += ms) }
+  const clock: Clock = {
+    now: () => now,
+    sleep: async ms => void (now += ms),
+    timer: (ms, callback) => {
+      const timer = setImmediate(() => {
+        now += ms
+        callback()
+      })
+      return () => clearImmediate(timer)
+    },
+  }
   const ttls: number[] = []
   let failure: unknown = null
   try {
@@ -118,6 +134,23 @@ t.test('a lease is renewed until it is gone', async t => {
 t.test('renewals go on after a lost server, a closed stream and a restart of all servers', async t => {
   const { ttls, failure } = await renew([LOST], [RENEWED, LOST], [RENEWED], NOBODY, [RENEWED, GONE])
   t.strictSame([ttls, failure], [[3, 3, 3, 0], null])
+})
+
+t.test('renewals leave a silent server before the lease ends', async t => {
+  t.has(await renew([RENEWED, SILENCE], [GONE]), { ttls: [3, 0], failure: null, now: 2_250 })
+  t.match(await renew([SILENCE]), { failure: { message: /did not answer the renewal/ }, now: 1_000 })
+})
+
+t.test('a first renewal that is not to be retried may take its time', async t => {
+  const { source: streams } = source('etcdserverpb.LeaseKeepAliveResponse', [[GONE]])
+  const limits: number[] = []
+  const timer = (ms: number) => (limits.push(ms), () => undefined)
+  await keepAliveResponses(streams, leaseId(7n), 0, {
+    now: () => 0,
+    sleep: async () => undefined,
+    timer,
+  }).next()
+  t.same(limits, [Infinity])
 })
 
 t.test('renewals fail where waiting does not help', async t => {
