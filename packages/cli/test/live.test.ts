@@ -1,5 +1,6 @@
 import t from 'tap'
 import { codec, pb } from '@kvorum/protocol'
+import type { Io } from '#src/io.js'
 import { draw } from '#src/live/draw.js'
 import type { MemberView, View } from '#src/live/view.js'
 import { run } from '#src/run.js'
@@ -122,4 +123,48 @@ t.test('no connection is closed while many members are asked', async t => {
     stop.abort()
   }
   t.equal(await run({ ...recorder.io, write, interruption: () => stop.signal }, ['status', '--watch']), 0)
+})
+
+const [A, B] = ['http://a:1', 'http://b:1']
+
+/** What `status --watch` at A prints, with one block for each list of endpoints that are down. Member 10 answers at all others. */
+async function blocks(downs: readonly (readonly string[])[]): Promise<string[]> {
+  const members = [
+    { ID: '10', name: 'ten', clientURLs: [B] },
+    { ID: '11', name: 'eleven', clientURLs: [A] },
+  ]
+  const { io } = record({ answers: { 'etcdserverpb.Cluster/MemberList': { members } } })
+  const printed: string[] = []
+  const stop = new AbortController()
+  const write = (text: string | Uint8Array): void => {
+    if (printed.push(String(text)) === downs.length) stop.abort()
+  }
+  const connect: Io['connect'] = async options => {
+    const connection = await io.connect(options)
+    const isDown = (): boolean => options.endpoints.every(each => downs[printed.length]!.includes(each))
+    return {
+      ...connection,
+      call: (...call) => (isDown() ? Promise.reject(new Error('refused')) : connection.call(...call)),
+    }
+  }
+  const argv = ['status', '--watch', '--interval=100ms', `--endpoints=${A}`]
+  await run({ ...io, write, connect, interruption: () => stop.signal }, argv)
+  return printed
+}
+
+t.test('the other members list the shards while the given one is down', async t => {
+  const [, during, after] = await blocks([[], [A], [A]])
+  t.match(during, 'The shards are not known')
+  t.match(after, /eleven +silent/)
+  t.notMatch(after, 'The shards are not known')
+})
+
+t.test('a moment without any answer does not count as writes', async t => {
+  const [, during, after] = await blocks([[], [A, B], []])
+  t.match(during, 'revision unknown\n')
+  t.match(after, 'revision 7 (+0/s)')
+})
+
+t.test('a member at whose address another one answers is not called unstarted', async t => {
+  t.match(await blocks([[]]), [/eleven +silent .*another member answers at http:\/\/a:1/])
 })

@@ -1,7 +1,7 @@
 import colors from 'picocolors'
 import { MEMBER_TITLES, memberRows } from './memberRows.js'
 import { SHARD_TITLES, shardRows, shardSummary } from './shardRows.js'
-import type { Grade, Row, View } from './view.js'
+import { revisionOf, type Grade, type Row, type View } from './view.js'
 
 export interface Canvas {
   readonly columns: number
@@ -38,12 +38,13 @@ export function draw(view: View, heading: Heading, canvas: Canvas): string[] {
   return lines.slice(0, canvas.rows)
 }
 
-function headingText({ members }: View, { time, rate }: Heading): string {
+function headingText(view: View, { time, rate }: Heading): string {
+  const { members } = view
   const silent = members.filter(({ status }) => status === null).length
-  const revision = Math.max(0, ...members.map(({ status }) => status?.header?.revision ?? 0))
+  const revision = revisionOf(view)
   const health = silent === 0 ? 'all answer' : `${silent} silent`
   const speed = rate === null ? '' : ` (+${Math.round(rate)}/s)`
-  return `${time}  ${members.length} ${members.length === 1 ? 'member' : 'members'}, ${health}  revision ${revision}${speed}`
+  return `${time}  ${members.length} ${members.length === 1 ? 'member' : 'members'}, ${health}  revision ${revision ?? 'unknown'}${speed}`
 }
 
 type Paint = (line: string, grade?: Grade | 'title') => string

@@ -5,7 +5,7 @@ import type { Io, Screen } from '../io.js'
 import { Connections } from '../shell/connections.js'
 import { draw, type Canvas, type Heading } from './draw.js'
 import { Observer } from './look.js'
-import type { View } from './view.js'
+import { revisionOf, type View } from './view.js'
 
 /** Of a block where there is no window: what is well fills no log. */
 const BLOCK: Canvas = { columns: Infinity, rows: 60, hasColours: false }
@@ -29,11 +29,13 @@ export async function followStatus(io: Io, globals: GlobalValues, intervalMs: nu
       const at = io.now()
       const view = await untilStopped(observer.look(), stop)
       if (view === null) break
-      const revision = Math.max(0, ...view.members.map(({ status }) => status?.header?.revision ?? 0))
+      const revision = revisionOf(view)
       const rate =
-        before === null ? null : Math.max(0, revision - before.revision) / ((at - before.at) / 1000)
+        before === null || revision === null
+          ? null
+          : Math.max(0, revision - before.revision) / ((at - before.at) / 1000)
       shown.show(view, { time: new Date().toLocaleTimeString('sv'), rate })
-      before = { revision, at }
+      if (revision !== null) before = { revision, at }
       await sleep(Math.max(at + intervalMs - io.now(), 0), null, { signal: stop }).catch(() => null)
     }
   } finally {

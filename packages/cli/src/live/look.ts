@@ -20,6 +20,7 @@ export class Observer {
   readonly #io: Io
   readonly #globals: GlobalValues
   #members: readonly pb.Member[] = []
+  #answering: readonly string[] = []
 
   /** `io` should keep the connections that it opens. */
   constructor(io: Io, globals: GlobalValues) {
@@ -35,19 +36,27 @@ export class Observer {
   async look(): Promise<View> {
     const given = endpointsOf(this.#globals)
     const told = this.#members.flatMap(({ clientURLs }) => clientURLs)
+    const asked = this.#sources(given)
     const [members, shards, ...heard] = await Promise.all([
-      this.#ask(given, connection =>
+      this.#ask(asked, connection =>
         connection.call('etcdserverpb.Cluster/MemberList', { linearizable: false }),
       ),
-      this.#ask(given, listShards),
+      this.#ask(asked, listShards),
       ...[...new Set([...given, ...told])].map(endpoint => this.#hear(endpoint)),
     ])
+    this.#answering = heard.filter(({ status }) => status !== null).map(({ endpoint }) => endpoint)
     const isNew = this.#members.length === 0 && members.value !== null
     if (members.value !== null) this.#members = members.value.members
     // Only now it is known whom to ask.
     if (isNew && this.#members.length > 0) return this.look()
     const shardsProblem = /unimplemented|unknown (service|method)/i.test(shards.reason) ? '' : shards.reason
     return { members: viewsOf(this.#members, heard), shards: shards.value, shardsProblem }
+  }
+
+  /** Whom to ask about the cluster: the other members stand in while all given ones are silent. */
+  #sources(given: readonly string[]): readonly string[] {
+    const answering = this.#answering
+    return answering.length === 0 || answering.some(each => given.includes(each)) ? given : answering
   }
 
   async #hear(endpoint: string): Promise<Heard> {
@@ -92,7 +101,12 @@ function viewsOf(members: readonly pb.Member[], heard: readonly Heard[]): Member
       heard.find(({ status }) => status?.header?.member_id === ID) ??
       heard.find(({ endpoint, status }) => status === null && clientURLs.includes(endpoint))
     return found === undefined
-      ? { name: known, endpoint: '', status: null, reason: 'it has not been started', tookMs: 0 }
+      ? { name: known, endpoint: '', status: null, reason: whyUnheard(clientURLs), tookMs: 0 }
       : { ...found, name: known }
   })
 }
+
+const whyUnheard = (clientURLs: readonly string[]): string =>
+  clientURLs.length === 0
+    ? 'it has not been started'
+    : `another member answers at ${clientURLs.join(', ')}; add its own address to --endpoints`

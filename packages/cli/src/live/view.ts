@@ -33,3 +33,9 @@ export interface Row {
   /** Where there are fewer than titles, the last one takes the room of the rest. */
   readonly cells: readonly string[]
 }
+
+/** The newest that a member has reported; null: none has answered. */
+export function revisionOf({ members }: View): number | null {
+  const revisions = members.flatMap(({ status }) => status?.header?.revision ?? [])
+  return revisions.length === 0 ? null : Math.max(...revisions)
+}
