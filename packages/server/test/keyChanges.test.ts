@@ -118,6 +118,20 @@ t.test('events: each change, and where to go on', async t => {
   t.equal(bad.status(), 400)
 })
 
+t.test('a browser that resumes during an outage gets a stream that ends, so that it tries again', async t => {
+  await using server = await running()
+  const browser = { accept: 'text/event-stream', 'last-event-id': '1' }
+  server.node.refusal = 'noLeader'
+  const resumed = listen(server, '/a?watch', browser)
+  await until(resumed.ended, 'its end')
+  t.same([resumed.status(), resumed.type()], [200, 'text/event-stream'])
+  t.match(resumed.got(), [{ event: 'problem', data: { code: 'noLeader' } }])
+  for (const [name, value] of Object.entries(browser))
+    t.equal((await ask(server, 'GET', '/a?watch', undefined, { [name]: value })).status, 503, `${name} alone`)
+  const lasting = await ask(server, 'GET', '/a?watch', undefined, { ...browser, 'last-event-id': 'x' })
+  t.equal(lasting.status, 400)
+})
+
 t.test('when the server stops, whoever waits is told', async t => {
   const server = await running()
   const events = listen(server, '/a?watch')

@@ -352,3 +352,11 @@ t.test('the cursor after a very long key fits in a URL', async t => {
   await compact(server, Number.parseInt(cursor) + 1)
   refused(t, await ask(server, 'GET', `/l/k?prefix&cursor=${cursor}`), 410, 'compacted')
 })
+
+t.test('a star in quotes is refused, and overwrites nothing', async t => {
+  await using server = await running()
+  await ask(server, 'PUT', '/a', '1')
+  const answer = await ask(server, 'PUT', '/a', '2', { 'if-none-match': '"*"' })
+  t.match(answer, { status: 400, body: { detail: 'write the * in If-None-Match without quotes' } })
+  t.equal((await ask(server, 'GET', '/a')).text, '1')
+})

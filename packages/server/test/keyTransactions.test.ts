@@ -168,3 +168,10 @@ t.test('a transaction with If-Match or If-None-Match is refused, not run without
     t.match(await ask(server, 'POST', '', wish, headers), { status: 400, body: { detail: /in "if"/ } })
   t.notOk(server.node.has('a'))
 })
+
+t.test('a transaction may begin with a byte order mark', async t => {
+  await using server = await withHistory()
+  const file = `\ufeff${JSON.stringify({ do: [{ op: 'put', key: 'a', value: '1' }] })}\r\n`
+  t.match(await ask(server, 'POST', '', file), { status: 200, body: { succeeded: true } })
+  t.equal((await ask(server, 'GET', '/a')).text, '1')
+})

@@ -1,5 +1,6 @@
-import type { ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { KvError, WatchEvent } from '@kvorum/model'
+import type { Answer } from './answer.js'
 import { eventOf } from './entries.js'
 import type { Listener, Listeners } from './listeners.js'
 import { problemOf } from './problem.js'
@@ -9,6 +10,18 @@ const HEAD = {
   'cache-control': 'no-store',
   // Asks proxies to pass events on as they come.
   'x-accel-buffering': 'no',
+}
+
+const problemEvent = ({ body }: Answer): string => `event: problem\ndata: ${String(body)}\n\n`
+
+/**
+ * An `EventSource` gives up for good after any status but 200. So when it resumes, a refusal that will pass is sent as a stream that
+ * ends at once, after which it tries again.
+ */
+export function forEventSource(headers: IncomingHttpHeaders, answer: Answer): Answer {
+  if (answer.status !== 503 && answer.status !== 429) return answer
+  const resumes = headers.accept === HEAD['content-type'] && headers['last-event-id'] !== undefined
+  return resumes ? { status: 200, headers: HEAD, body: problemEvent(answer) } : answer
 }
 
 /** Beats without anything taken, after which a client counts as gone. */
@@ -62,7 +75,7 @@ export class EventStream {
 
   /** It cannot go on. */
   fail(error: KvError): void {
-    this.#write(`event: problem\ndata: ${String(problemOf(error).body)}\n\n`)
+    this.#write(problemEvent(problemOf(error)))
     this.#response.end()
   }
 

@@ -5,7 +5,7 @@ import { MalformedError } from '@kvorum/model'
 export function jsonIn(body: Buffer): unknown {
   if (!isUtf8(body)) throw new MalformedError('the body is not UTF-8')
   try {
-    return JSON.parse(body.toString('utf8'))
+    return JSON.parse(body.toString('utf8').replace(/^\ufeff/, ''))
   } catch {
     throw new MalformedError('the body is not JSON')
   }

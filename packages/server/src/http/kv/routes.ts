@@ -8,6 +8,7 @@ import { recipientOf } from '../recipient.js'
 import type { Answer } from './answer.js'
 import { callsOf } from './calls.js'
 import { DELETE_KEY } from './deleteKey.js'
+import { forEventSource } from './eventStream.js'
 import { GET_CLUSTER, GET_EVENTS } from './getCluster.js'
 import { GET_KEY } from './getKey.js'
 import { KEY_PATH, keyIn } from './key.js'
@@ -103,11 +104,13 @@ export const refuseKeys = (reply: FastifyReply, error: KvError): FastifyReply =>
 export const refuseServicePath = (reply: FastifyReply): FastifyReply =>
   send(reply, problem('notFound', { detail: SERVICE_PLACES }))
 
-const send = (reply: FastifyReply, { status, headers, body }: Answer): FastifyReply =>
-  reply
+function send(reply: FastifyReply, answer: Answer): FastifyReply {
+  const { status, headers, body } = forEventSource(reply.request.headers, answer)
+  return reply
     .code(status)
     .headers({ 'x-content-type-options': 'nosniff', 'cache-control': 'no-store', ...headers })
     .send(body === '' ? undefined : body)
+}
 
 async function answerOf(
   { edge, logins, listeners }: Shared,
