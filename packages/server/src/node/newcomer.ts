@@ -63,6 +63,15 @@ function placeOf(answer: Told, directory: DirectoryIdentity | null): Place {
 /** With --auto-replace: the others may still count a member that has just stopped as connected, and refuse to replace it. */
 const REFUSAL_RETRY_MS = 10_000
 
+/** All answers, or only the first that admits this server: a member whose machine is down takes the whole timeout. */
+export function untilTold(asked: readonly Promise<JoinAnswer>[]): Promise<readonly JoinAnswer[]> {
+  const all = Promise.all(asked)
+  return Promise.race([
+    all,
+    ...asked.map(async each => ((await each).kind === 'member' ? [await each] : all)),
+  ])
+}
+
 /** Null: none of them could tell within that time. */
 async function askMembers(
   { config, logger, peerTls }: NodeSetup,
@@ -80,7 +89,7 @@ async function askMembers(
   const retryMs = config.autoReplace && directory === null ? REFUSAL_RETRY_MS : 0
   let refusal: { readonly reason: string; readonly finalAt: number } | null = null
   for (let round = 0; ; round++) {
-    const answers = await Promise.all(urls.map(url => askToJoin(addressOf(url), request, ASK_MS, peerTls)))
+    const answers = await untilTold(urls.map(url => askToJoin(addressOf(url), request, ASK_MS, peerTls)))
     const told = answers.find(answer => answer.kind === 'member')
     if (told !== undefined) return told
     const refused = answers.find(answer => answer.kind === 'refused')
