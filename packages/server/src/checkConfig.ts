@@ -10,6 +10,8 @@ import { unreadableFile } from './founding/discovery.js'
 import { SYSTEM_NAMES, type Names } from './founding/names.js'
 import { agreeOnSelf } from './founding/ownEntry.js'
 import { SILENT } from './logging.js'
+import { earlierRefusal } from './replacement/refusedStore.js'
+import { isUnusable } from './replacement/unusableStore.js'
 import type { TlsConfig } from './tls/config.js'
 import { CertificateSource } from './tls/source.js'
 import { checkWritablePaths } from './writablePaths.js'
@@ -29,6 +31,8 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
   const hasDirectory = existsSync(config.dataDir)
   if (hasDirectory && !statSync(config.dataDir).isDirectory())
     return rejected(`The data directory ${config.dataDir} is not a directory.`)
+  const refusal = config.autoReplace && isUnusable(config.dataDir) ? null : earlierRefusal(config.dataDir)
+  if (refusal !== null) return rejected(refusal)
   const found = hasDirectory ? checkFoundData(config) : accepted([])
   if (!found.ok) return found
   const paths = checkWritablePaths(config)

@@ -3,8 +3,9 @@ import { join } from 'node:path'
 import t from 'tap'
 import { LOST_ENTRIES, REFUSAL_SENTENCES } from '@kvorum/node'
 import type { NodeSetup } from '@kvorum/server'
+import { previewServer } from '#src/checkConfig.js'
 import { FakeNode } from './fakeNode.js'
-import { running } from './harness.js'
+import { configOf, running } from './harness.js'
 
 /** Starts a server whose node stops for this reason. */
 async function stopWith(dataDir: string, reason: string): Promise<void> {
@@ -29,6 +30,12 @@ for (const reason of [REFUSAL_SENTENCES.olderDirectory, REFUSAL_SENTENCES.copied
     })
   })
 }
+
+t.test('check-config says that the member will not start', async t => {
+  const dataDir = t.testdir()
+  await stopWith(dataDir, LOST_ENTRIES)
+  t.match(await previewServer(configOf(`--data-dir=${dataDir}`)), { ok: false, reason: /an old copy/ })
+})
 
 t.test('a member that stopped for another reason starts again', async t => {
   const dataDir = t.testdir()

@@ -40,10 +40,16 @@ function syncNow(directory: string): void {
 
 export const wasRefused = (store: string): boolean => existsSync(join(store, MARK))
 
-export function checkNotRefused(dataDir: string): void {
-  if (!wasRefused(join(dataDir, STORE))) return
-  throw new StartError(
+/** Why the member does not start on this directory; null: it was never refused. */
+export function earlierRefusal(dataDir: string): string | null {
+  if (!wasRefused(join(dataDir, STORE))) return null
+  return (
     `The data directory ${dataDir} was found to be an old copy at an earlier start, and may be missing votes and acknowledged writes. ` +
-      'Start the member with the directory of its last run, or replace it with a new member that has an empty directory: `kvorum member replace`.',
+    'Start the member with the directory of its last run, or replace it with a new member that has an empty directory: `kvorum member replace`.'
   )
+}
+
+export function checkNotRefused(dataDir: string): void {
+  const reason = earlierRefusal(dataDir)
+  if (reason !== null) throw new StartError(reason)
 }

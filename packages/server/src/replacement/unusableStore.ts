@@ -54,9 +54,11 @@ const SET_ASIDE = new RegExp(`^${REPLACED}[-\\dT.]+Z$`)
 export const replacedStores = (dataDir: string): string[] =>
   readdirSync(dataDir).filter(name => SET_ASIDE.test(name))
 
+export const isUnusable = (dataDir: string): boolean => existsSync(join(dataDir, STORE, MARK))
+
 /** Before anything in the data directory is opened. */
 export async function setUnusableAside(dataDir: string, logger: Logger): Promise<void> {
-  if (!existsSync(join(dataDir, STORE, MARK))) return
+  if (!isUnusable(dataDir)) return
   await refuseIfInUse(statePlaces(join(dataDir, STORE)).state)
   const before = replacedStores(dataDir).length
   if (before >= LIMITS.repairsMax)
