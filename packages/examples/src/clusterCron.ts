@@ -35,8 +35,8 @@ const AGAIN_MS = 1_000
  * A cron job that runs in only one of the processes that start it: `await using cron = new ClusterCron(db, options)`.
  *
  * The processes elect a leader, which runs the job and records each completed run in the store. If the leader dies
- * during a run, its successor repeats that run. If runs were missed because no process was up, only the most recent one
- * is made up.
+ * during a run, or is replaced before it can record it, its successor repeats that run. If runs were missed because no
+ * process was up, only the most recent one is made up.
  */
 export class ClusterCron {
   readonly #db: Keyspace
@@ -45,6 +45,8 @@ export class ClusterCron {
   readonly #doneKey: string
   readonly #closing = new AbortController()
   readonly #ended: Promise<void>
+  /** The last run that this process has completed. An outage may have kept it from being recorded. */
+  #completed: Date | null = null
 
   constructor(db: Keyspace, options: ClusterCronOptions) {
     this.#db = db
@@ -91,6 +93,7 @@ export class ClusterCron {
         if (signal.aborted) return
         await this.#run({ time, signal, db: this.#db.fenced(leadership) })
         if (signal.aborted) return
+        this.#completed = time
         await this.#writeDown(leadership, time)
         last = time
       }
@@ -110,10 +113,11 @@ export class ClusterCron {
   /** Returns the time of the last completed run. If there is none, the schedule starts now. */
   async #lastDone(leadership: Leadership): Promise<Date> {
     const done = await this.#db.get(this.#doneKey)
-    if (done !== null) return new Date(done.text())
-    const now = this.#now()
-    await this.#writeDown(leadership, now)
-    return now
+    const recorded = done === null ? null : new Date(done.text())
+    if (recorded !== null && recorded >= (this.#completed ?? recorded)) return recorded
+    const last = this.#completed ?? this.#now()
+    await this.#writeDown(leadership, last)
+    return last
   }
 
   async #writeDown(leadership: Leadership, time: Date): Promise<void> {

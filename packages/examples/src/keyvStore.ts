@@ -24,8 +24,10 @@ const BYTES_MAX = 2 ** 20
 /**
  * A storage adapter for Keyv 5 and 6: `new Keyv({ store: new KeyvStore(db), namespace: 'prices' })`.
  *
- * Keyv prefixes each key with its namespace and a colon, so clearing the namespace `a` also clears `a:b`. Keyv checks
- * expiry itself, to the millisecond; the servers delete an expired value a little later.
+ * Keyv prefixes each key with its namespace and a colon, so clearing the namespace `a` also clears `a:b`. Do not set
+ * `useKeyPrefix: false`: `clear` and iteration would find no keys.
+ *
+ * Keyv checks expiry itself, to the millisecond; the servers delete an expired value a little later.
  */
 export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   /** Keyv only iterates over stores whose dialect it recognizes. */

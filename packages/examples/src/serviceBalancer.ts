@@ -7,7 +7,10 @@ export interface ServiceBalancerOptions {
   readonly avoidMs?: number
   /** Maximum number of servers to try per call. Default: 3. */
   readonly attemptsMax?: number
-  /** Called when the server list cannot be updated. The last known servers stay in use. */
+  /**
+   * Called when reading the server list fails. An outage that begins later is not reported: the client reconnects by
+   * itself. In both cases the last known servers stay in use.
+   */
   readonly problem?: (error: unknown) => void
 }
 
@@ -81,13 +84,17 @@ export class ServiceBalancer {
     return this.close()
   }
 
-  /** Returns the servers in round-robin order, with those that failed recently at the end. */
+  /** Returns the servers in round-robin order, followed by those of weight 0 and those that failed recently. */
   #inTurn(): Instance[] {
     const now = this.#db.clock.now()
-    const first = this.#turn++ % Math.max(1, this.#instances.length)
-    const all = [...this.#instances.slice(first), ...this.#instances.slice(0, first)]
-    const isAvoided = ({ address }: Instance): boolean => (this.#avoided.get(address) ?? 0) > now
-    return [...all.filter(each => !isAvoided(each)), ...all.filter(isAvoided)]
+    const turn = this.#turn++
+    const rankOf = ({ address, weight }: Instance): number =>
+      (this.#avoided.get(address) ?? 0) > now ? 2 : weight === 0 ? 1 : 0
+    return [0, 1, 2].flatMap(rank => {
+      const equals = this.#instances.filter(each => rankOf(each) === rank)
+      const first = turn % Math.max(1, equals.length)
+      return [...equals.slice(first), ...equals.slice(0, first)]
+    })
   }
 
   async #follow(known: () => void, refused: (error: unknown) => void): Promise<void> {

@@ -93,7 +93,8 @@ export class SessionStore implements FastifyStore {
    */
   #ttlOf({ cookie }: Session): number {
     const { expires } = cookie
-    return expires == null ? this.#ttlMs : Math.max(0, new Date(expires).getTime() - Date.now())
+    // Express also takes false for a cookie that lasts as long as the browser is open.
+    return expires ? Math.max(0, new Date(expires).getTime() - Date.now()) : this.#ttlMs
   }
 }
 

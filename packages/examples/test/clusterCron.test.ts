@@ -103,3 +103,26 @@ t.test(
     }
   },
 )
+
+t.test('a completed run that an outage kept from being recorded is not repeated', async t => {
+  await simulate({ seed: 4 }, async ({ connect, clock, faults }) => {
+    const runs: number[] = []
+    const failures: unknown[] = []
+    const offset = Date.parse('2030-01-01T00:59:50Z') - clock.date().getTime()
+    await using _ = new ClusterCron(connect(), {
+      name: 'reports',
+      pattern: '0 * * * *',
+      ttl: 120,
+      run: async due => {
+        if (runs.push(minute(due)) === 1) for (const node of faults.nodes) faults.crash(node)
+      },
+      failed: error => failures.push(error),
+      date: () => new Date(clock.date().getTime() + offset),
+    })
+    while (failures.length === 0) await clock.sleep(1_000)
+    faults.heal()
+    await clock.sleep(300_000)
+    t.equal(runs.length, 1)
+    t.equal(Date.parse((await connect().get('cron/reports/done'))!.text()) / 60_000, runs[0])
+  })
+})

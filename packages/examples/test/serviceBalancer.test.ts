@@ -1,4 +1,4 @@
-import { KvorumError } from 'kvorum'
+import { KvorumError, type Instance } from 'kvorum'
 import { simulate } from 'kvorum/testing'
 import t from 'tap'
 import { ServiceBalancer } from '#src/serviceBalancer.js'
@@ -79,5 +79,23 @@ t.test('opening fails if the server list is refused, and waits if the cluster is
     clock.timer(60_000, () => faults.heal())
     await using balancer = await ServiceBalancer.open(db, { service: 'billing' })
     t.same(balancer.instances, [])
+  })
+})
+
+t.test('a server of weight 0 is only a last resort', async t => {
+  await simulate({ seed: 4 }, async ({ db }) => {
+    for (const [address, weight] of [
+      ['a:1', 0],
+      ['b:1', 1],
+      ['c:1', 1],
+    ] as const)
+      await db.register('billing', { address, weight })
+    await using billing = await ServiceBalancer.open(db, { service: 'billing' })
+    const asked: string[] = []
+    for (let i = 0; i < 4; i++) await billing.call(async ({ address }) => asked.push(address))
+    t.same(asked.sort(), ['b:1', 'b:1', 'c:1', 'c:1'])
+    const onlyA = ({ address }: Instance): Promise<string> =>
+      address === 'a:1' ? Promise.resolve(address) : Promise.reject(new Error('broken'))
+    t.equal(await billing.call(onlyA), 'a:1')
   })
 })

@@ -92,6 +92,7 @@ t.test('sessions end with their cookies', async t => {
     )
   await save('hour', new Date(Date.now() + 3_600_000))
   await save('unknown', null)
+  await save('browser', false as never)
   const watch = node.db.watch({ prefix: 'sessions/' }, { only: 'delete' })
   await watch.started
   await save('over', new Date(Date.now() - 1_000))
@@ -102,6 +103,7 @@ t.test('sessions end with their cookies', async t => {
   const hour = await seconds('hour')
   t.ok(hour >= 3_600 && hour < 3_650, `${hour}`)
   t.ok((await seconds('unknown')) >= 86_400)
+  t.ok((await seconds('browser')) >= 86_400)
   for await (const { entry } of watch) {
     t.equal(entry.name, 'sessions/live/over')
     break
