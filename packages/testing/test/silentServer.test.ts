@@ -30,6 +30,22 @@ for (const server of ['node-1', 'node-2', 'node-3']) {
   })
 }
 
+t.test('locks are taken soon, whichever server hangs, and no spare lease stays', async t => {
+  for (const server of ['node-1', 'node-2', 'node-3']) {
+    await simulate({ seed: 1 }, async ({ db, clock, faults }) => {
+      await db.put('other', '')
+      const leases = (await db.leases()).length
+      faults.pause(server)
+      const before = clock.now()
+      await Promise.all(['a', 'b', 'c'].map(name => db.lock(name)))
+      t.ok(clock.now() - before < 5_000, `${server}, in simulated time`)
+      faults.resume(server)
+      await clock.sleep(30_000)
+      t.equal((await db.leases()).length, leases + 3)
+    })
+  }
+})
+
 t.test('a lock is released soon, whichever server hangs', async t => {
   for (const server of ['node-1', 'node-2', 'node-3']) {
     await simulate({ seed: 1 }, async ({ db, clock, faults }) => {

@@ -7,6 +7,7 @@ import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { linkSignals } from '../linkedSignal.js'
 import { compare, op, type Txn, type TxnResult } from '../txn.js'
+import { hedged } from './hedged.js'
 import { revoke } from './revoke.js'
 
 /** Options for acquiring a lock or semaphore, holding a barrier, or joining an election. */
@@ -96,9 +97,17 @@ async function join(
 export const untilKnown = (db: Keyspace, txn: Txn, signal: AbortSignal | undefined): Promise<TxnResult> =>
   again(db, () => db.txn(txn, signal === undefined ? {} : { signal }), signal)
 
-/** One that was granted, and whose answer got lost, ends by itself. */
-export const leaseFor = (db: Keyspace, ttl: number, signal?: AbortSignal): Promise<Lease> =>
-  again(db, () => db.lease(ttl, signal === undefined ? {} : { signal }), signal)
+/** A spare one ends by itself, whether its answer got lost or came late. */
+export async function leaseFor(db: Keyspace, ttl: number, signal?: AbortSignal): Promise<Lease> {
+  let winner: Lease | null = null
+  const grant = async (): Promise<Lease> => {
+    if (winner !== null) return winner
+    const lease = await db.lease(ttl, signal === undefined ? {} : { signal })
+    if (winner !== null) lease.release()
+    return (winner ??= lease)
+  }
+  return hedged(db.clock, again(db, grant, signal), grant)
+}
 
 const LASTING: ReadonlySet<string> = new Set(['ERR_KV_CLOSED', 'ERR_KV_NO_SPACE'])
 
