@@ -340,6 +340,8 @@ export const LIMITS = {
   loneCatchUpsMax: 8,
   /** ...and once a page has given this many responses, the remaining watchers wait, so that the turn ends. */
   catchUpResponsesMax: 5_000,
+  /** The same in events: one response may have thousands. */
+  catchUpEventsMax: 50_000,
   /** Long polls and event streams of /kv at one node, and the text that waits for all their clients: each may be slow. */
   httpListenersMax: 10_000,
   httpEventBytesMax: 128 * MiB,

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { LIMITS, pointRange, utf8, type WatchCreate } from '@kvorum/model'
+import { LIMITS, pointRange, prefixRange, utf8, type WatchCreate } from '@kvorum/model'
 import { MiniCluster, type MiniNode, type MiniOptions } from './miniCluster.js'
 import { put } from './requests.js'
-import { revisionOf, threeShards } from './threeShards.js'
+import { puts, revisionOf, threeShards, write } from './threeShards.js'
 import { seen, told, watch } from './watching.js'
 
 const IDS = Array.from({ length: 100 }, (_, at) => at + 1)
@@ -103,3 +103,60 @@ t.test('many events for many watchers are spread over several turns', async t =>
   node.cluster.run(5)
   t.ok(IDS.every(id => seen(node, id).length === 200))
 })
+
+const MANY = prefixRange(utf8('m/'))
+
+/** Writes so many hundred keys. Returns a function that deletes them in one revision, and counts the rows read after that. */
+function manyKeys(node: MiniNode, hundreds: number): (afterTurn?: () => void) => number {
+  const { cluster } = node
+  for (let at = 0; at < hundreds; at++) revisionOf(cluster.ask(node, puts(...IDS.map(id => `m/${at}/${id}`))))
+  cluster.run(1_000)
+  return afterTurn => {
+    const before = rowsScanned(cluster)
+    node.request(write({ kind: 'delete', range: MANY, prevKv: false }))
+    for (let ms = 0; ms < 1_000; ms++) {
+      cluster.run(1)
+      afterTurn?.()
+    }
+    return rowsScanned(cluster) - before
+  }
+}
+
+t.test('a revision that is too large for the usual page is not read once for each watcher', async t => {
+  const node = single({ limits: { watchQueueBytesMax: 50_000, recentEventsBytesMax: 1 } })
+  const deleteAll = manyKeys(node, 20)
+  // Half of them watch other keys, on both sides.
+  const rangeOf = (id: number) =>
+    id % 2 === 0 ? MANY : prefixRange(utf8(`${id % 4 === 1 ? 'a' : 'z'}${id}/`))
+  for (const id of IDS) watch(node, id, { range: rangeOf(id), prevKv: id % 3 === 0 })
+  node.cluster.run(10)
+  const rows = deleteAll()
+  t.ok(rows < 10 * 2_000, `${rows} rows read for 2,000 keys`)
+  const prevsOf = (id: number): number =>
+    told(node, id).flatMap(each =>
+      each.kind === 'events' ? each.events.filter(({ prev }) => prev !== null) : [],
+    ).length
+  t.same(
+    IDS.map(id => [seen(node, id).length, prevsOf(id)]),
+    IDS.map(id => [id % 2 === 0 ? 2_000 : 0, id % 6 === 0 ? 2_000 : 0]),
+  )
+})
+
+t.test(
+  'one large response for each of many watchers is spread over several turns, and read once',
+  async t => {
+    const node = single({ limits: { recentEventsBytesMax: 1 } })
+    const deleteAll = manyKeys(node, 30)
+    for (const id of IDS) watch(node, id, { range: MANY })
+    node.cluster.run(10)
+    let sent = 0
+    let most = 0
+    const rows = deleteAll(() => {
+      most = Math.max(most, node.state.counters.watchEvents - sent)
+      sent = node.state.counters.watchEvents
+    })
+    t.ok(most < 3 * LIMITS.catchUpEventsMax, `${most} events in one turn`)
+    t.ok(rows < 4 * 3_000, `${rows} rows read for 3,000 keys`)
+    t.ok(IDS.every(id => seen(node, id).length === 3_000))
+  },
+)

@@ -35,6 +35,8 @@ export interface HistoryLimits {
 export interface HistoryOptions {
   /** Only changes of these keys; default: all of the shard. */
   readonly range?: KeyRange
+  /** Which of those changes; default: all. */
+  readonly isWanted?: ((key: Uint8Array, revision: Revision) => boolean) | undefined
   /** Whether events carry the version they replaced, where it is not compacted. */
   readonly prev?: boolean
   /** Refused with 'responseTooLarge' where one revision takes more; default: none is. */
@@ -74,7 +76,7 @@ export function* readHistory(
   const lt = historyStart(last + 1)
   for (;;) {
     const page = (yield* scanRows(reader.view, [{ gte, lt, rowsMax, ...PAGE }]))[0]!
-    const changes = parseChanges(reader.checksum, page.rows, range)
+    const changes = parseChanges(reader.checksum, page.rows, range, options.isWanted)
     const loaded: WatchEvent[] = []
     for (const [at, change] of changes.entries()) {
       if (open !== null && open.revision !== change.revision) {
@@ -126,12 +128,13 @@ function parseChanges(
   checksum: Checksum,
   rows: readonly { key: Uint8Array; value: Uint8Array }[],
   range: KeyRange,
+  isWanted: HistoryOptions['isWanted'],
 ): Change[] {
   const changes: Change[] = []
   for (const row of rows) {
     const at = parseHistoryKey(row.key)
     if (at === null) throw new CorruptRecordError(row.key, 'not a history row')
-    if (!rangeContains(range, at.key)) continue
+    if (!rangeContains(range, at.key) || isWanted?.(at.key, at.revision) === false) continue
     const { kind, prev } = decodeHistory(checksum, row.key, row.value)
     changes.push({ revision: at.revision, position: at.position, key: at.key, kind, prev })
   }

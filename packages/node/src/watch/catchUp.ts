@@ -62,7 +62,7 @@ function readBehind(turn: Turn, shards: HubShards, watcher: Watcher): void {
     revisionBytesMax,
     isOver: () => watcher.canceled,
     done: (later, page, now) => {
-      watcher.reading = watcher.readsAlone = false
+      watcher.reading = watcher.wasRefused = false
       // If it has moved to another hub meanwhile, it reads again there.
       if (watcher.canceled || watcher.shard !== hub) return
       if (page.ok) feed(later, now, watcher, page.value.events, page.value.next)

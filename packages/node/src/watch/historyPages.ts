@@ -1,5 +1,5 @@
 import { refuse, type KeyRange, type Result, type Revision } from '@kvorum/model'
-import { readHistory, type MergedHistory } from '@kvorum/machine'
+import { readHistory, type HistoryOptions, type MergedHistory } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
 import { runTask } from '../store/tasks.js'
 import type { ShardHub } from './hub.js'
@@ -13,7 +13,8 @@ export interface PageRequest {
   readonly range: KeyRange
   readonly from: Revision
   readonly prev: boolean
-  /** See WatchCreate. Like `isOver`, it applies only to reads of this node's store. */
+  readonly isWanted?: HistoryOptions['isWanted']
+  /** See WatchCreate. Like `isWanted` and `isOver`, it applies only to reads of this node's store. */
   readonly revisionBytesMax: number
   /** Whether nobody wants the page any more. */
   readonly isOver: () => boolean
@@ -35,7 +36,7 @@ export function readPage(turn: Turn, hub: ShardHub, shards: HubShards, request: 
 }
 
 function readStored(turn: Turn, hub: ShardHub, shards: HubShards, request: PageRequest): void {
-  const { range, from, prev, revisionBytesMax, isOver, done } = request
+  const { range, from, prev, isWanted, revisionBytesMax, isOver, done } = request
   const { reader, view } = takeHubView(turn, shards, range)
   const bounds = { revisionsMax: PAGE_REVISIONS, bytesMax: turn.state.options.limits.pageBytesMax }
   const failed = (later: Turn): void => done(later, refuse('canceled'), shards)
@@ -43,7 +44,7 @@ function readStored(turn: Turn, hub: ShardHub, shards: HubShards, request: PageR
     group: hub.groups[0]!,
     groups: hub.groups,
     view,
-    step: readHistory(reader, from, shards.revision, bounds, { range, prev, revisionBytesMax }),
+    step: readHistory(reader, from, shards.revision, bounds, { range, prev, isWanted, revisionBytesMax }),
     done: (later, page) => {
       const now = shardsOf(later, hub)
       if (now === null) return failed(later)

@@ -17,6 +17,7 @@ import { createRecent, type RecentEvents } from './recent.js'
 import type { RemoteReading } from './remoteHub.js'
 import type { RemoteWatches } from './remoteShards.js'
 import type { Sweep } from './sharedCatchUp.js'
+import type { SharedPage } from './sharedPages.js'
 
 /**
  * Watchers of this node. A watcher is `synced` when everything up to its hub's revision has been sent to it:
@@ -143,8 +144,10 @@ export interface Watcher {
   next: Revision
   /** A page of history is being read for it. */
   reading: boolean
-  /** A shared page was refused, so its next page is read for it alone. */
-  readsAlone: boolean
+  /** A shared page was refused, so its next page is read without the keys that lie between those of the watchers. */
+  wasRefused: boolean
+  /** Has been read for it, and not sent yet. */
+  page: SharedPage | null
   canceled: boolean
   /** The highest revision that its client is known to have passed. Headers do not go below it, even at a hub that is not as far. */
   header: Revision
@@ -210,12 +213,14 @@ export function removeBehind(watcher: Watcher): void {
   if (!watcher.shard.behind.delete(watcher)) return
   watcher.shard.catchingUp.delete(watcher)
   watcher.stream.parked.delete(watcher)
+  watcher.page = null
 }
 
 /** For a watcher that is behind and whose stream is full. */
 export function park(watcher: Watcher): void {
   watcher.shard.catchingUp.delete(watcher)
   watcher.stream.parked.add(watcher)
+  watcher.page = null
 }
 
 /** The stream has room again. */

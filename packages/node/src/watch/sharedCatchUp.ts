@@ -1,31 +1,37 @@
 import { LIMITS, rangeAround, type KvError, type Revision } from '@kvorum/model'
-import type { MergedHistory } from '@kvorum/machine'
 import type { Turn } from '../state/state.js'
-import { catchUp, feed, canBeFed } from './catchUp.js'
-import { EventIndex } from './eventIndex.js'
+import { catchUp, canBeFed } from './catchUp.js'
 import { PAGE_REVISIONS, readPage } from './historyPages.js'
 import { addSynced, type ShardHub, type Watcher } from './hub.js'
 import type { HubShards } from './hubState.js'
 import { recentFrom } from './recent.js'
+import { feedAll } from './sharedPages.js'
+import { wantedBy } from './wantedChanges.js'
 
 /**
  * When a member fails, all its watchers come to the others at once, and those of quiet keys start far in the past. They share
- * the pages of the history, so that it is not read once for each of them. Up to three pages are read at a time:
+ * the pages of the history, so that it is not read once for each of them. Up to four pages are read at a time:
  *
  * - `oldest` starts at the watcher that is furthest behind, and picks up the others on its way;
  * - `newest` serves those that are only a little behind, which should not wait for that;
- * - `first` starts at the watcher that has waited longest, so that newcomers cannot hold it up for ever.
+ * - `first` starts at the watcher that has waited longest, so that newcomers cannot hold it up for ever;
+ * - `large` serves those for which one of these was refused, because it met a very large revision. It takes only the changes
+ *   that they want, but however many there are.
  */
-export type Sweep = 'oldest' | 'newest' | 'first'
+export type Sweep = 'oldest' | 'newest' | 'first' | 'large'
 
 /** Does what `catchUp` does, for all watchers of the hub that are behind. */
 export function catchUpTogether(turn: Turn, hub: ShardHub, shards: HubShards): void {
   const near: Watcher[] = []
   const far: Watcher[] = []
+  const refused: Watcher[] = []
+  let reading = 0
   for (const watcher of hub.catchingUp) {
+    if (watcher.reading) reading++
     if (!canBeFed(watcher)) continue
     if (!canShare(watcher, shards)) catchUp(turn, shards, watcher)
     else if (watcher.next > hub.recent.after) near.push(watcher)
+    else if (watcher.wasRefused) refused.push(watcher)
     else far.push(watcher)
   }
   if (near.length > LIMITS.loneCatchUpsMax) {
@@ -34,10 +40,13 @@ export function catchUpTogether(turn: Turn, hub: ShardHub, shards: HubShards): v
     for (const watcher of near) if (watcher.next > shards.revision) addSynced(watcher)
   } else for (const watcher of near) catchUp(turn, shards, watcher)
   if (far.length > 0) startSweeps(turn, hub, shards, far)
+  if (hub.remote === null) startLargeSweep(turn, hub, shards, refused)
+  // Another node sends only a whole range, so each watcher asks for its own.
+  else for (const watcher of refused) if (reading++ < LIMITS.loneCatchUpsMax) catchUp(turn, shards, watcher)
 }
 
-const canShare = ({ next, readsAlone, revisionBytesMax }: Watcher, shards: HubShards): boolean =>
-  !readsAlone && revisionBytesMax === Infinity && next >= shards.compactRevision && next <= shards.revision
+const canShare = ({ next, revisionBytesMax }: Watcher, shards: HubShards): boolean =>
+  revisionBytesMax === Infinity && next >= shards.compactRevision && next <= shards.revision
 
 function leastNext(watchers: readonly Watcher[], above: Revision = -Infinity): Revision {
   let least = Infinity
@@ -45,7 +54,7 @@ function leastNext(watchers: readonly Watcher[], above: Revision = -Infinity): R
   return least
 }
 
-function startOf(sweep: Sweep, watchers: readonly Watcher[]): Revision {
+function startOf(sweep: Exclude<Sweep, 'large'>, watchers: readonly Watcher[]): Revision {
   switch (sweep) {
     case 'first':
       return watchers[0]!.next
@@ -76,28 +85,37 @@ function startSweeps(turn: Turn, hub: ShardHub, shards: HubShards, watchers: rea
         hub.sweeps.delete(sweep)
         const left = sharing.filter(watcher => hub.behind.has(watcher))
         if (page.ok) feedAll(later, now, left, page.value)
-        else separate(left, page.error)
+        else markRefused(left, page.error)
       },
     })
   }
 }
 
-/** The page must begin no later than any of the watchers. */
-function feedAll(turn: Turn, shards: HubShards, watchers: readonly Watcher[], page: MergedHistory): void {
-  const index = new EventIndex(page.events)
-  const most = turn.out.watch.length + LIMITS.catchUpResponsesMax
-  for (const watcher of watchers) {
-    if (watcher.next >= page.next || !canBeFed(watcher)) continue
-    if (turn.out.watch.length >= most) {
-      turn.out.again = true
-      return
-    }
-    feed(turn, shards, watcher, index.select(watcher.range, watcher.next), page.next)
-  }
+function startLargeSweep(turn: Turn, hub: ShardHub, shards: HubShards, refused: readonly Watcher[]): void {
+  if (refused.length === 0 || hub.sweeps.has('large')) return
+  const prev = refused[0]!.prevKv
+  const sharing = refused.filter(({ prevKv }) => prevKv === prev)
+  const from = leastNext(sharing)
+  hub.sweeps.set('large', from)
+  readPage(turn, hub, shards, {
+    from,
+    range: sharing.map(({ range }) => range).reduce(rangeAround),
+    prev,
+    isWanted: wantedBy(sharing),
+    revisionBytesMax: Infinity,
+    isOver: () => !sharing.some(watcher => hub.behind.has(watcher)),
+    done: (later, page, now) => {
+      hub.sweeps.delete('large')
+      if (!page.ok) return
+      const left = sharing.filter(watcher => hub.behind.has(watcher))
+      for (const watcher of left) watcher.wasRefused = false
+      feedAll(later, now, left, page.value)
+    },
+  })
 }
 
-/** These errors end a watch, but may be about the keys of other watchers. Each finds out for itself. */
-function separate(watchers: readonly Watcher[], { code, compactRevision = Infinity }: KvError): void {
+/** These errors end a watch, but may be about the keys of other watchers. */
+function markRefused(watchers: readonly Watcher[], { code, compactRevision = Infinity }: KvError): void {
   if (code !== 'responseTooLarge' && code !== 'compacted') return
-  for (const watcher of watchers) if (watcher.next < compactRevision) watcher.readsAlone = true
+  for (const watcher of watchers) if (watcher.next < compactRevision) watcher.wasRefused = true
 }

@@ -35,6 +35,7 @@ import { createRecent } from './recent.js'
 import { areHeard, heardOf, isRemote, passesFences } from './remoteHub.js'
 import { groupsFor, hasNoState, hubFor } from './scope.js'
 import { catchUpTogether } from './sharedCatchUp.js'
+import { feedKept } from './sharedPages.js'
 
 /** In texts that etcd's clients know. */
 const REFUSALS = {
@@ -160,7 +161,8 @@ function createWatcher(turn: Turn, stream: Stream, create: WatchCreate): void {
     next: create.startRevision === 0 ? now + 1 : create.startRevision,
     header: create.startRevision === 0 ? now : Math.min(now, create.startRevision - 1),
     reading: false,
-    readsAlone: false,
+    wasRefused: false,
+    page: null,
     canceled: false,
     lastSentAt: turn.now,
   }
@@ -245,7 +247,7 @@ function feedBehind(turn: Turn, hub: ShardHub): void {
   if (hub.catchingUp.size === 0) return
   for (const watcher of hub.catchingUp) if (watcher.stream.isFull) park(watcher)
   const shards = shardsOf(turn, hub)
-  if (shards === null) return
+  if (shards === null || !feedKept(turn, shards, hub)) return
   if (hub.behind.size > LIMITS.loneCatchUpsMax || hub.sweeps.size > 0) catchUpTogether(turn, hub, shards)
   else for (const watcher of [...hub.catchingUp]) catchUp(turn, shards, watcher)
 }
