@@ -453,3 +453,21 @@ void t.test('a compaction does not cancel the watchers of an idle shard', async 
   cluster.run(500)
   for (const node of cluster.nodes) tt.same(seen(node, 1), [`${revision} z=1`])
 })
+
+t.test('a watch id may be used and canceled twice before the shard has been heard', async t => {
+  const cluster = five()
+  const node = cluster.nodes.find(({ state }) => !state.groups.has(groupId(1)))!
+  watch(node, 5, { watchId: 6 })
+  cluster.run(200)
+  for (let round = 0; round < 2; round++) {
+    watch(node, 5)
+    node.watch(5, { kind: 'cancel', watchId: 5 })
+  }
+  cluster.run(200)
+  cluster.ask(node, put('a', '1'))
+  cluster.run(200)
+  t.same(
+    told(node, 5).map(({ kind }) => kind),
+    ['created', 'canceled', 'created', 'canceled'],
+  )
+})

@@ -207,8 +207,10 @@ function cancelWatcher(turn: Turn, stream: Stream, watchId: number, reason: stri
   const watcher = stream.watchers.get(watchId)
   if (watcher === undefined) {
     // A client that gave the id knows it before it is told that the watch is there.
-    const waiting = stream.waiting.find(each => watchId !== 0 && each.create.watchId === watchId)
-    if (waiting !== undefined) waiting.canceled ??= reason
+    const waiting = stream.waiting.find(
+      ({ create, canceled }) => watchId !== 0 && create.watchId === watchId && canceled === null,
+    )
+    if (waiting !== undefined) waiting.canceled = reason
     return
   }
   removeWatcher(turn, watcher)
