@@ -44,6 +44,7 @@ import { keepCacheBudget } from './upkeep/cacheBudget.js'
 import { driveRecounts } from './upkeep/recount.js'
 import { driveChecks } from './upkeep/corruptChecks.js'
 import { leaveElections, tendSlowness } from './upkeep/slowness.js'
+import { endWatchesBeyondRepair } from './watch/beyondRepair.js'
 import { driveFollows } from './watch/follows.js'
 import { notifyProgress } from './watch/progress.js'
 import { revisitOverdue } from './watch/progressRequests.js'
@@ -82,6 +83,7 @@ export function doDuties(turn: Turn): void {
     driveInstall(turn, group)
     tendLag(turn, group)
     noticeUnfilled(turn, group)
+    endWatchesBeyondRepair(turn, group)
     if (share.has(group)) driveMembership(turn, group)
     losePatienceWithOracle(turn, group)
     driveFollows(turn, group)

@@ -5,6 +5,7 @@ import t from 'tap'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put } from './requests.js'
 import { ledBy, locks, puts, threeShards, write } from './threeShards.js'
+import { seen, told, watch } from './watching.js'
 
 /** A replica whose rows are damaged fills itself from the others; nobody has to do anything. */
 
@@ -152,6 +153,49 @@ t.test('a disk that damages rows again and again is given up', async t => {
   t.notOk(isWhole(node))
   t.match(cluster.ask(node, get(ALL, true)), { ok: false, error: { code: 'quarantined' } })
   t.equal(pairs(cluster.ask(leader(cluster), get(ALL))).length, KEYS, 'the others serve')
+})
+
+const UNSERVED = { kind: 'canceled', reason: 'etcdserver: no leader' }
+
+for (const [name, start] of [
+  ['one shard', () => filled()],
+  ['three shards', () => threeShards()],
+] as const) {
+  t.test(`${name}: watches wait for a repair, and end when there will be none`, async t => {
+    const cluster = start()
+    const first = leader(cluster)
+    const node = cluster.nodes.find(each => each !== first)!
+    watch(node, 1)
+    cluster.run(100)
+    for (let id = 2; id < 2 + LIMITS.repairsMax; id++) {
+      node.put({ kind: 'logDamaged', group: SHARD, problem: 'a test' })
+      watch(node, id)
+      cluster.run(2_000)
+    }
+    cluster.ask(first, put('a', 'after'))
+    cluster.run(200)
+    for (const id of [1, 2]) t.match(seen(node, id), [/a=after/])
+    node.put({ kind: 'logDamaged', group: SHARD, problem: 'a test' })
+    watch(node, 99)
+    cluster.run(200)
+    for (const id of [1, 2]) t.match(told(node, id).at(-1), UNSERVED)
+    t.match(
+      node.watched.find(({ kind }) => kind === 'refused'),
+      { reason: UNSERVED.reason },
+    )
+  })
+}
+
+t.test('a watch ends if nobody has the data for a repair', async t => {
+  const cluster = new MiniCluster({ nodes: 1 })
+  const node = leader(cluster)
+  cluster.ask(node, put('k', 'value'))
+  settled(cluster, node)
+  watch(node, 1)
+  damage(node, rowOf('k'))
+  node.request(get(ALL, true))
+  cluster.run(LIMITS.unfilledMs + 1_000)
+  t.match(told(node, 1), [{ kind: 'created' }, UNSERVED])
 })
 
 t.test('where nobody has the data it is not served, and the log says what to do', async t => {

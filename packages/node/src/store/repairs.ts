@@ -33,6 +33,10 @@ export function countDamage(turn: Turn, { id, repairs }: Group): void {
 /** Whether a replica without rows has waited for so long that somebody has to hear of it. */
 export const isUnfilled = ({ repairs }: Group): boolean => repairs.told
 
+/** It is damaged, and stays so until an operator steps in. */
+export const isBeyondRepair = (group: Group): boolean =>
+  group.quarantined !== null && (group.raft === null || group.repairs.givenUp || isUnfilled(group))
+
 /** Done from time to time. Where no member has the data, nobody but the operator can bring it back. */
 export function noticeUnfilled(turn: Turn, { id, raft, installing, waitingOffer, repairs }: Group): void {
   if (raft === null || !raft.lost || installing !== null || waitingOffer !== null || repairs.givenUp) {

@@ -77,6 +77,10 @@ function readBehind(turn: Turn, shards: HubShards, watcher: Watcher): void {
 export const cancelCompacted = (turn: Turn, watcher: Watcher, compactRevision: Revision): void =>
   cancel(turn, watcher, '', compactRevision)
 
+/** This node cannot serve its shards. kvorum's client knows the text, and tries another. */
+export const cancelUnserved = (turn: Turn, watcher: Watcher): void =>
+  cancel(turn, watcher, 'etcdserver: no leader', 0)
+
 const cancelTooLarge = (turn: Turn, watcher: Watcher): void =>
   cancel(turn, watcher, 'etcdserver: response is too large', 0)
 

@@ -3,6 +3,7 @@ import { descriptorOf, shardsIn, type ShardMap } from '@kvorum/placement'
 import { isUnchecked } from '../state/checking.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import type { Group, Turn } from '../state/state.js'
+import { isBeyondRepair } from '../store/repairs.js'
 import { createShardHub, type ShardHub } from './hub.js'
 import { isOracleMode, leaveDense, machineOf, nameOf } from './leaveDense.js'
 import { createMerging } from './merging.js'
@@ -55,11 +56,12 @@ export function hasNoState(turn: Turn, range: KeyRange): boolean {
   const ids = groupsFor(turn, range)
   if (isRemote(turn, ids)) return false
   const groups = ids.map(id => here.get(id))
-  if (groups.some(group => group !== undefined && group.quarantined !== null)) return false
+  if (groups.some(group => group !== undefined && isBeyondRepair(group))) return false
   return groups.some(
     group =>
       // On the map, and still to come here: by a split, or by a snapshot.
       group === undefined ||
+      group.quarantined !== null ||
       isUnchecked(group) ||
       shardOfGroup(group) === null ||
       group.machine.installing ||

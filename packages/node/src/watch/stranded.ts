@@ -1,15 +1,7 @@
 import type { Turn } from '../state/state.js'
-import {
-  addBehind,
-  removeBehind,
-  removeWatcher,
-  syncedWatchers,
-  toldBy,
-  type ShardHub,
-  type Watcher,
-} from './hub.js'
+import { cancelUnserved } from './catchUp.js'
+import { addBehind, removeBehind, syncedWatchers, toldBy, type ShardHub, type Watcher } from './hub.js'
 import { noteInterest } from './interest.js'
-import { headerAt, respond } from './publish.js'
 import { groupsFor, hasNoState, hubFor } from './scope.js'
 
 /**
@@ -35,7 +27,7 @@ export function placeStranded(turn: Turn): void {
   hub.stranded = hub.stranded.filter(old => old.behind.size > 0)
 }
 
-/** There is no hub only where a replica is quarantined. */
+/** There is no hub only where a replica is beyond repair. */
 function place(turn: Turn, watcher: Watcher): void {
   const found = hubFor(turn, groupsFor(turn, watcher.range))
   if (found !== null) {
@@ -43,11 +35,5 @@ function place(turn: Turn, watcher: Watcher): void {
     watcher.shard = found
     noteInterest(watcher)
     addBehind(watcher)
-  } else {
-    removeWatcher(turn, watcher)
-    const header = headerAt(turn, watcher.shard.groups[0], 0)
-    const { id, stream } = watcher
-    const reason = 'etcdserver: no leader'
-    respond(turn, stream, { kind: 'canceled', header, watchId: id, reason, compactRevision: 0 })
-  }
+  } else cancelUnserved(turn, watcher)
 }
