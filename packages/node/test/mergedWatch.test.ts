@@ -1,5 +1,6 @@
 import {
   encodeShardCommand,
+  groupId,
   NO_LEASE,
   pointRange,
   utf8,
@@ -242,6 +243,28 @@ t.test('a watch waits for the snapshots of its shards, however long they take', 
   t.equal(new Set(seen(node, 1)).size, 15 * KEYS.length)
 })
 
+t.test('many watchers that wait for a snapshot are not looked at in every turn', async t => {
+  const cluster = sharded()
+  const node = cluster.nodes[1]!
+  const ids = Array.from({ length: 200 }, (_, at) => at + 1)
+  for (const id of ids) watch(node, id)
+  cluster.run(100)
+  cluster.isLost = parcel => parcel.kind === 'snapshotPull' && parcel.group === 4
+  for (const group of [4, 1]) node.put({ kind: 'logDamaged', group: groupId(group), problem: 'a test' })
+  cluster.until(() => node.state.hub.stranded.length > 0)
+  const watcher = node.state.hub.streams.get(1)!.watchers.get(1)!
+  const { range } = watcher
+  let looks = 0
+  Object.defineProperty(watcher, 'range', { get: () => (looks++, range) })
+  for (let ms = 0; ms < 100; ms++) {
+    node.request(put('a', 'v'))
+    cluster.run(1)
+  }
+  t.ok(looks <= 11, `${looks} looks in ten heartbeats`)
+  cluster.isLost = () => false
+  cluster.until(() => seen(node, 200).length === 100, 60_000)
+})
+
 const otherLeader = (cluster: MiniCluster, than: MiniNode, group: number): MiniNode | undefined =>
   cluster.nodes.find(
     node => node !== than && node.state.groups.get(group as GroupId)?.raft?.role === 'leader',
@@ -377,3 +400,29 @@ t.test(
     t.ok(cluster.nodes.every(({ state }) => state.hub.stranded.length === 0))
   },
 )
+
+t.test('after a split, a watch does not wait for the half that it does not watch', async t => {
+  const cluster = sharded()
+  const leader = cluster.leaderOf(1)!
+  const node = cluster.nodes.find(each => each !== leader)!
+  watch(node, 1, { range: pointRange(utf8('a')) })
+  watch(node, 2)
+  cluster.run(20)
+  cluster.ask(leader, {
+    kind: 'meta',
+    command: encodeMetaCommand({ kind: 'splitShard', at: utf8('b'), group: null }),
+  })
+  const wanted = writeAll(cluster, 10)
+  cluster.run(900)
+  // The watchers move during these writes.
+  wanted.push(...writeAll(cluster, 150, 'w'))
+  cluster.run(500)
+  t.same(seen(node, 2), wanted)
+  cluster.isLost = ({ kind }) => kind === 'snapshotPull'
+  node.put({ kind: 'logDamaged', group: node.state.shards.shards[1]!.group, problem: 'a test' })
+  cluster.run(500)
+  cluster.ask(leader, put('c', 'last'))
+  const last = revisionOf(cluster.ask(leader, put('a', 'last')))
+  cluster.run(500)
+  t.same(seen(node, 1), [...wanted.filter(text => text.includes(' a=')), `${last} a=last`])
+})

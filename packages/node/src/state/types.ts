@@ -212,6 +212,8 @@ export interface NodeLimits {
   readonly lagEntriesMax: number
   /** Infinity: a closed connection shortens no timeout, as in older releases. */
   readonly lostPeerWaitMs: Millis
+  /** Infinity: watchers stay with all parts of a shard that was split, as in older releases. */
+  readonly regroupAfterMs: Millis
   /** Applied entries after which the log's start is purged (etcd: --snapshot-count). */
   readonly snapshotEntries: number
   /** The same in bytes of the log, whichever comes first. */

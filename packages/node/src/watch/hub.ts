@@ -56,6 +56,8 @@ export interface Hub {
   readonly remote: RemoteWatches
   /** Hubs whose watchers have to find another; they are all behind. */
   stranded: ShardHub[]
+  /** How many of those watchers found none the last time; 0 if more have been stranded since. */
+  unplaced: number
   /** When all hubs that are asleep are looked at again. */
   wakeAt: Millis
 }
@@ -124,6 +126,8 @@ export interface ShardHub {
   readonly sweeps: Map<Sweep, Revision>
   /** When something happened that somebody watched. */
   watchedAt: Millis
+  /** When a split last added a shard to it; null: none has. */
+  widenedAt: Millis | null
 }
 
 export interface Watcher {
@@ -167,6 +171,7 @@ export const createHub = (): Hub => ({
   merged: new Map(),
   news: new Map(),
   stranded: [],
+  unplaced: 0,
   wakeAt: 0,
   remote: { shards: new Map(), hubs: new Map(), looks: 0, hasNews: false, heard: new Set() },
   asking: { resolving: new Set(), again: new Map(), due: Infinity, current: null },
@@ -188,6 +193,7 @@ export const createShardHub = (
   catchingUp: new Set(),
   sweeps: new Map(),
   watchedAt: -Infinity,
+  widenedAt: null,
 })
 
 export function addSynced(watcher: Watcher): void {

@@ -1,10 +1,10 @@
 import type { Epoch, GroupId, Index, PlacedEvents } from '@kvorum/model'
 import { joinEvents } from '@kvorum/machine'
-import { resolvedByLog, watchAccounted, type Advance } from '@kvorum/placement'
+import { descriptorOf, resolvedByLog, watchAccounted, type Advance } from '@kvorum/placement'
 import { noteSeen } from '../state/headers.js'
 import type { Group, NodeState, Turn } from '../state/state.js'
 import { askLeaders } from './asking.js'
-import { isUnused, type ShardHub } from './hub.js'
+import { isUnused, toldBy, type ShardHub } from './hub.js'
 import { servedMachine, shardsOf } from './hubState.js'
 import { isOracleMode, leaveDense, nameOf } from './leaveDense.js'
 import { advanceMerging, loseEvents, splitMerging, takeMerged, type Merging } from './merging.js'
@@ -54,6 +54,7 @@ export function splitMerged(
     // Where a snapshot was faster than the split, the right half has written more than is known of it here.
     loseEvents(old.merging, here.get(split.right)?.machine.shard?.revision ?? 0)
     old.groups = groups
+    old.widenedAt = turn.now
     hub.merged.delete(name)
     hub.merged.set(nameOf(groups), old)
   }
@@ -63,6 +64,7 @@ export function splitMerged(
 export function driveMerged(turn: Turn): void {
   const { hub } = turn.state
   const areAllAwake = wakeHubs(turn)
+  if (areAllAwake) for (const [name, one] of hub.merged) if (mayRegroup(turn, one)) strand(turn, name, one)
   const busy: ShardHub[] = []
   for (const [name, one] of hub.merged) {
     if (isAsleep(turn.state, one) || fallsAsleep(turn.state, one)) continue
@@ -73,13 +75,22 @@ export function driveMerged(turn: Turn): void {
   }
   for (const [name, one] of outdatedRemotes(turn)) strand(turn, name, one)
   // Stranded watchers may go to new hubs.
-  const hadStranded = hub.stranded.length > 0
-  placeStranded(turn)
-  const hubs = hadStranded ? [...hub.merged.values()] : busy
+  const hubs = placeStranded(turn, areAllAwake) ? [...hub.merged.values()] : busy
   tellHubs(turn, hubs, new Map())
   askLeaders(turn, hubs)
   driveRemote(turn)
   if (areAllAwake) forgetRemotes(turn)
+}
+
+/**
+ * After splits, a watcher would depend on shards that it does not watch. It moves to the hub of its own shards once the map has them,
+ * unless a compaction has just passed this hub: a watcher that is behind would then be canceled.
+ */
+function mayRegroup(turn: Turn, hub: ShardHub): boolean {
+  const { shards, options } = turn.state
+  if (hub.widenedAt === null || turn.now < hub.widenedAt + options.limits.regroupAfterMs) return false
+  if (!hub.groups.every(id => descriptorOf(shards, id) !== undefined)) return false
+  return toldBy(hub) >= (shardsOf(turn, hub)?.compactRevision ?? 0)
 }
 
 /** `hubs` must include all that have news: the news are dropped afterwards. */

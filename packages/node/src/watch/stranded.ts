@@ -17,14 +17,27 @@ export function strand(turn: Turn, name: string, hub: ShardHub): void {
   }
   if (hub.remote === null) turn.state.hub.merged.delete(name)
   else turn.state.hub.remote.hubs.delete(name)
-  turn.state.hub.stranded.push(hub)
+  addStranded(turn, hub)
 }
 
-export function placeStranded(turn: Turn): void {
+/** All its watchers must be behind. */
+export function addStranded({ state }: Turn, hub: ShardHub): void {
+  state.hub.stranded.push(hub)
+  state.hub.unplaced = 0
+}
+
+/** If more watchers than this wait for a snapshot, looking at them in every turn would slow the node. */
+const FEW = 100
+
+/** Says whether it has tried. `isDue`: once a heartbeat. */
+export function placeStranded(turn: Turn, isDue: boolean): boolean {
   const { hub } = turn.state
+  if (hub.stranded.length === 0 || (hub.unplaced > FEW && !isDue)) return false
   for (const old of hub.stranded)
     for (const watcher of [...old.behind]) if (!hasNoState(turn, watcher.range)) place(turn, watcher)
   hub.stranded = hub.stranded.filter(old => old.behind.size > 0)
+  hub.unplaced = hub.stranded.reduce((sum, { behind }) => sum + behind.size, 0)
+  return true
 }
 
 /** There is no hub only where a replica is beyond repair. */

@@ -36,6 +36,7 @@ import { areHeard, heardOf, isRemote, passesFences } from './remoteHub.js'
 import { groupsFor, hasNoState, hubFor } from './scope.js'
 import { catchUpTogether } from './sharedCatchUp.js'
 import { feedKept } from './sharedPages.js'
+import { addStranded } from './stranded.js'
 
 /** In texts that etcd's clients know. */
 const REFUSALS = {
@@ -270,7 +271,7 @@ export function leaveWatchers(turn: Turn, { id }: Group): void {
   const { hub } = turn.state
   const dense = hub.shards.get(id)
   if (dense === undefined || isUnused(dense)) return
-  hub.stranded.push(dense)
+  addStranded(turn, dense)
   hub.shards.set(id, createShardHub([id], 0))
 }
 

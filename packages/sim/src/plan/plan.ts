@@ -122,6 +122,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       largeReadsMax: tuning.largeReadsMax ?? LIMITS.largeReadsMax,
       lagEntriesMax: tuning.lagEntriesMax ?? (draw < 15 ? Infinity : LIMITS.lagEntriesMax),
       lostPeerWaitMs: draw < 17 ? Infinity : LIMITS.lostPeerWaitMs,
+      regroupAfterMs: draw < 18 ? Infinity : LIMITS.regroupAfterMs,
       snapshotPageRowsMax: tuning.pageRowsMax,
       pageBytesMax: tuning.pageBytesMax,
     },

@@ -46,10 +46,11 @@ export interface SwarmOptions {
  *    15   replicas lag, and leave their reads to the leader
  *    16   level 11; until then members run at level 10
  *    17   followers that have lost the connection to their leader campaign early
+ *    18   after a split, watchers move on to the shards that they watch
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 17
+export const NEWEST_DRAW: Draw = 18
 
 export interface ClusterOptions {
   readonly nodes: number
