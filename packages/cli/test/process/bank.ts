@@ -32,7 +32,7 @@ export interface BankReport {
   /** Attempts that had no answer, or an error: made again, or found to have happened. */
   readonly repeated: number
   readonly revision: number
-  /** Transfers that were given up. */
+  /** Transfers that were given up, with when and why. */
   readonly failed: readonly string[]
   /** Reads and revisions at which money was missing, or too much of it. */
   readonly wrongSums: readonly string[]
@@ -101,9 +101,12 @@ export class Bank {
     for (let number = 1; !this.#stopping; number++) {
       const receipt = `${worker}-${number}`
       const deadline = performance.now() + DEADLINE_MS
-      while (!(await this.#attempt(client, worker, receipt))) {
+      const errors: string[] = []
+      for (let attempts = 1; !(await this.#attempt(client, worker, receipt, errors)); attempts++) {
         if (this.#aborted || performance.now() > deadline) {
-          this.#failed.push(receipt)
+          const codes = [...new Set(errors)].join(', ')
+          const why = `${attempts - errors.length} conflicts, ${errors.length} errors: ${codes}`
+          this.#failed.push(`${receipt} (until ${new Date().toISOString()}; ${why})`)
           return
         }
         await pause(BACK_OFF_MS)
@@ -112,8 +115,8 @@ export class Bank {
     }
   }
 
-  /** Whether the transfer is known to have happened. */
-  async #attempt(client: Keyspace, worker: string, receipt: string): Promise<boolean> {
+  /** Whether the transfer is known to have happened. Adds the code of a failure to `errors`. */
+  async #attempt(client: Keyspace, worker: string, receipt: string, errors: string[]): Promise<boolean> {
     try {
       const { entries, revision } = await client.range({ start: ACCOUNT, end: `${RECEIPT}~` })
       const found = new Map(entries.map(entry => [entry.name, entry]))
@@ -127,6 +130,7 @@ export class Bank {
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error
       this.#repeated++
+      errors.push(error.code)
       return false
     }
   }
