@@ -11,6 +11,9 @@ interface Store {
   readonly revision: number
   readonly compacted: number
   readonly version?: string
+  readonly cluster?: string
+  /** What answers at the same address once the mirror watches. */
+  readonly successor?: Store
   /** A minute passes before each one. */
   readonly responses?: readonly object[]
 }
@@ -29,7 +32,7 @@ function range(store: Store, { key, range_end: end, revision = 0 }: Partial<pb.R
   const [from, to] = [text(key!), end === undefined ? `${text(key!)}\0` : text(end)]
   const names = [...store.keys.keys()].filter(name => name >= from && name < to).sort()
   const kvs = names.map(name => pair(name, store.keys.get(name)!))
-  const header = { revision: store.revision }
+  const header = { revision: store.revision, cluster_id: store.cluster ?? '1' }
   return codec('etcdserverpb.RangeResponse').fromJson({ header, kvs, count: kvs.length })
 }
 
@@ -45,14 +48,16 @@ function txn({ keys }: Store, { success }: pb.TxnRequest): object {
 async function mirror(source: Store, destination: Store, ...flags: string[]): Promise<string> {
   const { io, err } = record()
   const connect: typeof io.connect = async options => {
-    const store = options.endpoints[0] === 'source:1' ? source : destination
+    let store = options.endpoints[0] === 'source:1' ? source : destination
     const call = async (name: string, request: never): Promise<object> => {
       if (name.endsWith('MemberList')) return { header: { cluster_id: store === source ? 1n : 2n } }
       if (name.endsWith('Status')) return { version: store.version ?? '3.6.0' }
       return name.endsWith('Txn') ? txn(store, request) : range(store, request)
     }
     async function* watch(): AsyncGenerator<pb.WatchResponse> {
-      for (const response of store.responses ?? []) {
+      const { responses = [], successor = store } = store
+      store = successor
+      for (const response of responses) {
         await io.pause(60_000)
         yield codec('etcdserverpb.WatchResponse').fromJson(response)
       }
@@ -82,6 +87,49 @@ t.test('a source that is behind the position is refused, and the destination is 
   const said = await mirror(storeOf([], 4), destination, '--prefix=a/', '--replace')
   t.match(said, /copied up to revision 10, which the source has not reached/)
   t.strictSame(copies(destination), ['a/1'])
+})
+
+const HOW_TO_GO_ON = /To overwrite the destination with it, use a new --name and --replace/
+/** From a backup at revision 4, so it is less than a billion ahead of the position. */
+const RESTORED = storeOf(['a/old'], 1_000_000_004, 1_000_000_004)
+const OTHER = { ...storeOf(['a/other'], 20), cluster: '2' }
+
+t.test(
+  'a source that was restored or is another cluster is refused, and the destination is kept',
+  async t => {
+    for (const source of [RESTORED, OTHER, { ...OTHER, compacted: 20 }]) {
+      const destination = storeOf([])
+      await mirror(storeOf(['a/1']), destination, '--prefix=a/')
+      const before = new Map(destination.keys)
+      t.match(await mirror(source, destination, '--prefix=a/', '--replace'), HOW_TO_GO_ON)
+      t.strictSame(destination.keys, before)
+      await mirror(source, destination, '--prefix=a/', '--name=new', '--replace')
+      t.strictSame(copies(destination), [...source.keys.keys(), 'kvorum/mirrors/new'], 'the advice works')
+    }
+  },
+)
+
+t.test('a running mirror stops when its source is replaced', async t => {
+  const compacted = { canceled: true, compact_revision: RESTORED.compacted }
+  const foreign = { header: { cluster_id: '2' }, events: [{ kv: pair('a/other', 'v') }] }
+  for (const [successor, response] of [
+    [RESTORED, compacted],
+    [OTHER, foreign],
+  ] as const) {
+    const destination = storeOf([])
+    const source = { ...storeOf(['a/1']), successor, responses: [response] }
+    t.match(await mirror(source, destination, '--prefix=a/'), HOW_TO_GO_ON)
+    t.strictSame(copies(destination), ['a/1'])
+  }
+})
+
+t.test('a position of an older release is resumed, and learns its cluster', async t => {
+  const destination = storeOf(['a/1'])
+  destination.keys.set('kvorum/mirrors/m', '{"revision":10,"writer":"an older release"}')
+  t.match(await mirror(RESTORED, destination, '--prefix=a/'), HOW_TO_GO_ON)
+  t.match(await mirror(storeOf(['a/2'], 11, 11), destination, '--prefix=a/'), /ended the watch/)
+  t.match(await mirror(OTHER, destination, '--prefix=a/'), /copied cluster 1, but the source is cluster 2/)
+  t.strictSame(copies(destination), ['a/2'])
 })
 
 t.test('with other prefixes, a mirror starts over', async t => {

@@ -32,6 +32,8 @@ const BEGUN = 0
 const ASK_MS = 5_000
 /** A position that only moves because other keys change is not worth more writes than this. */
 const SAVE_MS = 60_000
+/** A restore adds a billion to the revision of its backup, which is older than the position; so half of that tells. */
+const RESTORE_JUMP = 500_000_000
 
 /**
  * A mirror that goes on where it was after a restart of anything. Where the source's history has been compacted, it compares
@@ -83,17 +85,39 @@ export class LastingMirror {
       )
   }
 
+  /** To start over from. Rejects if that would replace the destination's keys with those of another history. */
   async #newest(): Promise<number> {
     const { connection, range } = this.#source
     const { header } = await connection.call('etcdserverpb.KV/Range', { ...range, count_only: true })
+    const copied = this.#position.revision!
+    // A cluster that is restored with the same flags has the same id.
+    if (copied !== BEGUN && header!.revision - copied >= RESTORE_JUMP)
+      throw otherSource(
+        `the mirror has copied up to revision ${copied}, and the source has jumped to ${header!.revision}: it was probably restored`,
+      )
+    this.#checkCluster(header)
     return header!.revision
+  }
+
+  /** Also while it runs: a lost connection is made again, to whatever has the address by then. */
+  #checkCluster(header: pb.ResponseHeader | null): void {
+    if (!header?.cluster_id) return
+    const found = header.cluster_id.toString(16)
+    const known = (this.#position.cluster ??= found)
+    if (found !== known)
+      throw otherSource(`the mirror has copied cluster ${known}, but the source is cluster ${found}`)
   }
 
   /** A watch is not enough to tell: older etcds accept one at the revision of a compaction, and leave out its deletions. */
   async #sourceHas(revision: number): Promise<boolean> {
     const { connection, range } = this.#source
     try {
-      await connection.call('etcdserverpb.KV/Range', { key: range.key, revision, count_only: true })
+      const { header } = await connection.call('etcdserverpb.KV/Range', {
+        key: range.key,
+        revision,
+        count_only: true,
+      })
+      this.#checkCluster(header)
       return true
     } catch (error) {
       const code = error instanceof KvorumError ? error.code : null
@@ -111,6 +135,7 @@ export class LastingMirror {
     const timer = setInterval(() => void this.#look(control), ASK_MS)
     try {
       for await (const response of connection.watch(request, control)) {
+        this.#checkCluster(response.header)
         if (response.canceled && response.compact_revision > 0) return
         if (response.canceled) throw new Error(reasonOf(response))
         for (const events of byRevision(response.events)) {
@@ -227,10 +252,12 @@ export class LastingMirror {
 }
 
 /** The destination may be the only one that still has the newer keys, so the user decides. */
+const otherSource = (reason: string): Error =>
+  new Error(`${reason}. To overwrite the destination with it, use a new --name and --replace.`)
+
 const sourceIsBehind = (revision: number): Error =>
-  new Error(
-    `the mirror has copied up to revision ${revision}, which the source has not reached: it was restored, or is another ` +
-      'cluster. To overwrite the destination with it, use a new --name and --replace.',
+  otherSource(
+    `the mirror has copied up to revision ${revision}, which the source has not reached: it was restored, or is another cluster`,
   )
 
 /** At least one, which may be empty. */

@@ -16,6 +16,8 @@ interface Written {
   readonly writer: string
   /** Older releases did not write it. */
   readonly ranges?: string
+  /** Nor this. */
+  readonly cluster?: string | undefined
 }
 
 /**
@@ -25,6 +27,8 @@ interface Written {
 export class Position {
   /** Of the source: everything up to here is in the destination; null: the mirror is new. */
   revision: number | null = null
+  /** The id of the source, in hexadecimal; undefined: not known yet. It is stored with the next revision. */
+  cluster: string | undefined
   readonly #destination: Connection
   readonly #key: Uint8Array
   readonly #name: string
@@ -42,14 +46,20 @@ export class Position {
 
   async read(): Promise<void> {
     const found = await this.#find()
-    const { revision = null, ranges = this.#ranges } = found?.written ?? {}
+    const { revision = null, ranges = this.#ranges, cluster } = found?.written ?? {}
     this.revision = ranges === this.#ranges ? revision : null
+    this.cluster = this.revision === null ? undefined : cluster
     this.#modRevision = found?.modRevision ?? 0
   }
 
   /** One transaction, and how far the source is copied with it; null: as far as before. May be sent again. */
   async write(ops: readonly Op[], revision: number | null): Promise<void> {
-    const written: Written = { revision: revision ?? 0, writer: this.#writer, ranges: this.#ranges }
+    const written: Written = {
+      revision: revision ?? 0,
+      writer: this.#writer,
+      ranges: this.#ranges,
+      cluster: this.cluster,
+    }
     const position = { key: this.#key, value: utf8(JSON.stringify(written)) }
     const { succeeded, header } = await this.#destination.call('etcdserverpb.KV/Txn', {
       compare: [{ key: this.#key, target: pb.CompareCompareTarget.MOD, mod_revision: this.#modRevision }],
