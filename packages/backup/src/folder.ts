@@ -2,7 +2,7 @@ import { open, readdir, readFile, rename, rm, type FileHandle } from 'node:fs/pr
 import { join } from 'node:path'
 import { makeDirectory, makeDurably, syncDirectory } from '@kvorum/storage'
 import { lockDirectory } from './lock.js'
-import { BackupError, type NewFile, type Place, type Unlock } from './place.js'
+import { BackupError, DiskFullError, type NewFile, type Place, type Unlock } from './place.js'
 import { plainFile, type ReadableFile } from './readableFile.js'
 
 export const UNFINISHED = '.part'
@@ -79,8 +79,13 @@ export class Folder implements Place {
 
   async writeNote(name: string, text: string): Promise<void> {
     const file = await this.create(name, false)
-    await file.write(Buffer.from(text))
-    await file.finish()
+    try {
+      await file.write(Buffer.from(text))
+      await file.finish()
+    } catch (error) {
+      await file.leave(false).catch(() => undefined)
+      throw error
+    }
   }
 }
 
@@ -130,6 +135,7 @@ const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoExc
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist',
   ENOSPC: 'the disk is full',
+  EDQUOT: 'the disk quota is used up',
   EACCES: 'permission denied',
   EROFS: 'the disk is read-only',
   EEXIST: 'it is not a directory',
@@ -138,5 +144,6 @@ const REASONS: Readonly<Record<string, string>> = {
 
 function failed(path: string, done: 'read' | 'written' | 'removed', error: unknown): BackupError {
   const code = codeOf(error) ?? String(error)
-  return new BackupError(`${path} cannot be ${done}: ${REASONS[code] ?? code}.`)
+  const message = `${path} cannot be ${done}: ${REASONS[code] ?? code}.`
+  return code === 'ENOSPC' || code === 'EDQUOT' ? new DiskFullError(message) : new BackupError(message)
 }

@@ -1,4 +1,4 @@
-import { readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
+import { open, readFile, rm, stat, utimes } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { BackupError, type Unlock } from './place.js'
@@ -15,7 +15,10 @@ export async function lockDirectory(directory: string): Promise<Unlock> {
   const path = join(directory, NAME)
   if (await isStale(path).catch(() => false)) await rm(path, { force: true })
   try {
-    await writeFile(path, `${process.pid} ${hostname()}`, { flag: 'wx', mode: 0o600 })
+    const file = await open(path, 'wx', 0o600)
+    // On a full disk the lock stays empty. It holds all the same, and becomes stale by its age.
+    await file.writeFile(`${process.pid} ${hostname()}`).catch(() => undefined)
+    await file.close().catch(() => undefined)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
     throw new LockedError(`Another backup is writing to ${directory}. Try again when it has finished.`)

@@ -32,3 +32,10 @@ export interface Place {
 export class BackupError extends Error {
   override readonly name = 'BackupError'
 }
+
+/** Deleting files may help. */
+export class DiskFullError extends BackupError {}
+
+/** For a failure that comes from several others, such as those of a backup's directories. */
+export const errorFrom = (causes: readonly unknown[], message: string): BackupError =>
+  causes.some(cause => cause instanceof DiskFullError) ? new DiskFullError(message) : new BackupError(message)

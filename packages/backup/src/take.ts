@@ -3,14 +3,14 @@ import { hashAtEnd } from './checkFile.js'
 import { whyNotExtend } from './extend.js'
 import { flawAtEnd, inventoryOf, type Inventory } from './inventory.js'
 import { encodePiece, fileNameOf, noteNameOf, numberOf, type Piece, type RevisionTime } from './piece.js'
-import { BackupError, type NewFile, type Place } from './place.js'
+import { BackupError, DiskFullError, type NewFile, type Place } from './place.js'
 import type { ReadableFile } from './readableFile.js'
 import { firstTime } from './times.js'
 import { readUnfinished, UNFINISHED, type Unfinished } from './unfinished.js'
 
 /** A file on its way from a cluster. */
 export interface Incoming extends Pick<Piece, 'cluster' | 'since' | 'revision' | 'bytes'> {
-  /** By this name the cluster knows it for a while, should it have to be sent again. */
+  /** By this name the cluster knows it for a while, should it have to be sent again; '': it cannot be resumed. */
   readonly file: string
   /** It has everything, and not only changes. */
   readonly whole: boolean
@@ -178,7 +178,7 @@ async function write(
   isResumed: boolean,
 ): Promise<void> {
   const file = await place.create(unfinished.name, isResumed)
-  const mayGoOn = disguise === null
+  const mayGoOn = disguise === null && unfinished.file !== ''
   try {
     await place.writeNote(UNFINISHED, JSON.stringify(mayGoOn ? unfinished : { ...unfinished, file: '' }))
     const writer = disguise?.writer(file) ?? { write: blob => file.write(blob), end: () => Promise.resolve() }
@@ -192,7 +192,7 @@ async function write(
     await writer.end()
     await file.finish()
   } catch (error) {
-    await file.leave(mayGoOn)
+    await file.leave(mayGoOn && !(error instanceof DiskFullError))
     throw error
   }
 }

@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { Folder, UNFINISHED } from '../folder.js'
 import { LockedError } from '../lock.js'
 import { decodePiece, numberOfNote } from '../piece.js'
-import { BackupError, type NewFile, type Place, type Unlock } from '../place.js'
+import { BackupError, errorFrom, type NewFile, type Place, type Unlock } from '../place.js'
 import type { ReadableFile } from '../readableFile.js'
 import { BLOCKS_MAX, type Code } from './erasure.js'
 import { BLOCK_BYTES, checksumOf, CRC_BYTES, encodeEnd } from './shareFormat.js'
@@ -60,16 +60,14 @@ export class Spread implements Place {
   async create(name: string, resume = false): Promise<NewFile> {
     if (this.#code === null) throw new BackupError(`${this.name} was opened for reading.`)
     const stripes = resume ? await this.#stripesLeft(name) : 0
-    const targets = await Promise.all(
-      this.#folders.map(folder =>
-        folder.create(name + SHARE, stripes > 0, stripes * SEALED_BYTES).catch(this.#leftOut),
-      ),
+    const { results: targets, failures } = await this.#inEach(folder =>
+      folder.create(name + SHARE, stripes > 0, stripes * SEALED_BYTES),
     )
     try {
       return new SpreadWriter(this.#code, targets, this.#told, stripes)
     } catch (error) {
       await Promise.all(targets.map(async target => target?.leave(false)))
-      throw error
+      throw error instanceof BackupError ? errorFrom(failures, error.message) : error
     }
   }
 
@@ -109,11 +107,9 @@ export class Spread implements Place {
   }
 
   async writeNote(name: string, text: string): Promise<void> {
-    const results = await Promise.all(
-      this.#folders.map(folder => folder.writeNote(name, text).catch(this.#leftOut)),
-    )
-    if (results.every(result => result === null))
-      throw new BackupError(`${name} cannot be written to any of ${this.name}.`)
+    const { failures } = await this.#inEach(folder => folder.writeNote(name, text))
+    if (failures.length === this.#folders.length)
+      throw errorFrom(failures, `${name} cannot be written to any of ${this.name}.`)
   }
 
   /** The copies of notes that are missing or damaged, a line each. Throws if a directory belongs to another backup. */
@@ -183,6 +179,18 @@ export class Spread implements Place {
 
   #withoutShare(file: SpreadFile): Folder[] {
     return this.#folders.filter(folder => !file.shares.some(share => isIn(folder, share)))
+  }
+
+  /** A directory that fails is reported, and its result is null. */
+  async #inEach<Value>(
+    work: (folder: Folder) => Promise<Value>,
+  ): Promise<{ readonly results: (Value | null)[]; readonly failures: readonly unknown[] }> {
+    const failures: unknown[] = []
+    const leftOut = (error: unknown): null => {
+      failures.push(error)
+      return this.#leftOut(error)
+    }
+    return { results: await Promise.all(this.#folders.map(folder => work(folder).catch(leftOut))), failures }
   }
 
   readonly #leftOut = (error: unknown): null => {

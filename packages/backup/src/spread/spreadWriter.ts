@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { BackupError, type NewFile } from '../place.js'
+import { BackupError, errorFrom, type NewFile } from '../place.js'
 import { parityOf, type Code } from './erasure.js'
 import { blockBytesFor, checksumOf, CRC_BYTES, encodeEnd, stripeBytes } from './shareFormat.js'
 
@@ -12,6 +12,7 @@ export class SpreadWriter implements NewFile {
   readonly #code: Code
   readonly #targets: Target[]
   readonly #told: (problem: string) => void
+  readonly #failures: BackupError[] = []
   readonly #mark = randomBytes(8).readBigUInt64BE()
   #rest: Buffer = Buffer.alloc(0)
   #stripes: number
@@ -73,6 +74,7 @@ export class SpreadWriter implements NewFile {
   async #lose(index: number, error: unknown): Promise<void> {
     if (!(error instanceof BackupError)) throw error
     this.#told(error.message)
+    this.#failures.push(error)
     await this.#targets[index]?.leave(false)
     this.#targets[index] = null
   }
@@ -81,7 +83,8 @@ export class SpreadWriter implements NewFile {
     const left = this.#targets.filter(target => target !== null).length
     const { data, parity } = this.#code
     if (left < data)
-      throw new BackupError(
+      throw errorFrom(
+        this.#failures,
         `Only ${left} of ${data + parity} shares can be written, and ${data} are needed to restore the backup.`,
       )
   }

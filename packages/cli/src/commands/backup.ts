@@ -13,7 +13,7 @@ import {
   revisionAt,
   Spread,
   stretchesOf,
-  takePiece,
+  takeMakingRoom,
   timesAround,
   type Inventory,
   type PickTimes,
@@ -74,16 +74,19 @@ const take = defineClientCommand<typeof TAKE_FLAGS, Taken>({
     const { backupDisguise } = await loadServer()
     const pieces = await piecesIn(place, firstTime)
     const progress = startProgress(io, 'bytes')
-    const taking = takePiece({
-      ...{ place, now: Date.now, fetch: fetchFrom(io, globals) },
-      warn: problem => io.say(`Warning: ${problem}`),
-      full: flags.full || isFullDue(pieces, WEEK_MS, Date.now()),
-      disguise: await backupDisguise(flags['encryption-key-file']),
-      told: (got, all) => progress.tell({ amount: got, share: got / Math.max(all, 1) }),
-    })
+    const taking = takeMakingRoom(
+      {
+        ...{ place, now: Date.now, fetch: fetchFrom(io, globals) },
+        warn: problem => io.say(`Warning: ${problem}`),
+        full: flags.full || isFullDue(pieces, WEEK_MS, Date.now()),
+        disguise: await backupDisguise(flags['encryption-key-file']),
+        told: (got, all) => progress.tell({ amount: got, share: got / Math.max(all, 1) }),
+      },
+      flags.keep,
+    )
     const piece = await taking.finally(() => progress.clear())
     io.write(`${lineOf(piece)}\n`)
-    if (flags.keep !== null) await clear(io, place, [...pieces, piece], flags.keep)
+    if (flags.keep !== null) await clear(io, place, flags.keep)
     return DONE
   },
 })
@@ -99,8 +102,8 @@ interface Taken {
   }
 }
 
-async function clear(io: Io, place: Place, pieces: readonly Piece[], keepMs: number): Promise<void> {
-  const old = outdated(pieces, keepMs, Date.now())
+async function clear(io: Io, place: Place, keepMs: number): Promise<void> {
+  const old = outdated(await piecesIn(place, firstTime), keepMs, Date.now())
   await removePieces(place, old)
   if (old.length > 0)
     io.write(

@@ -10,7 +10,7 @@ import {
   piecesIn,
   removePieces,
   Spread,
-  takePiece,
+  takeMakingRoom,
   type Fetch,
   type Place,
 } from '@kvorum/backup'
@@ -80,16 +80,20 @@ export class ScheduledBackups {
       if (due > 0 && due <= this.#plan.everyMs) return due
       // Otherwise a restored cluster would read all its data at each retry, only to be refused.
       checkCluster(this.#place, pieces.at(-1), this.#edge.node.cluster.toString(16))
-      const piece = await takePiece({
-        ...{ place: this.#place, now: Date.now, fetch: this.#fetch },
-        warn: problem => logger.warn({}, problem),
-        full: isFullDue(pieces, WEEK_MS, Date.now()),
-        disguise: await backupDisguise(this.#keyFile),
-      })
+      const keepMs = this.#plan.keepMs > 0 ? this.#plan.keepMs : null
+      const piece = await takeMakingRoom(
+        {
+          ...{ place: this.#place, now: Date.now, fetch: this.#fetch },
+          warn: problem => logger.warn({}, problem),
+          full: isFullDue(pieces, WEEK_MS, Date.now()),
+          disguise: await backupDisguise(this.#keyFile),
+        },
+        keepMs,
+      )
       this.#latest.set(piece.takenAt / 1000)
       logger.info({ file: fileNameOf(piece), revision: piece.revision, bytes: piece.bytes }, 'Backup made')
-      if (this.#plan.keepMs > 0)
-        await removePieces(this.#place, outdated([...pieces, piece], this.#plan.keepMs, Date.now()))
+      if (keepMs !== null)
+        await removePieces(this.#place, outdated(await piecesIn(this.#place, firstTime), keepMs, Date.now()))
       return this.#plan.everyMs
     } catch (error) {
       if (this.#gone.signal.aborted) return 0
@@ -108,10 +112,11 @@ export class ScheduledBackups {
       if (begun.error.code === 'compacted') return 'compacted'
       throw new Error(`the data cannot be read (${begun.error.detail ?? begun.error.code})`)
     }
-    const { id, file } = begun.value
+    const { file } = begun.value
     const { oldest, revision, whole, fingerprints, wholeBytes: bytes } = file
     return {
-      ...{ file: id, since: oldest, revision, whole, fingerprints, bytes },
+      // Each attempt makes a new file, so nothing of a failed one is worth keeping.
+      ...{ file: '', since: oldest, revision, whole, fingerprints, bytes },
       cluster: edge.node.cluster.toString(16),
       times: await edge.clusterTimes.between(oldest, revision),
       blobs: contentOf(file),
