@@ -70,7 +70,7 @@ async function startOf({ place, full, disguise, warn }: Taking, inventory: Inven
       `The backup in ${place.name} is encrypted. Add --encryption-key-file, or use another directory.`,
     )
   if (full) return 0
-  const problem = await whyNotExtend(place, inventory, disguise)
+  const problem = await whyNotExtend(place, inventory, disguise, warn)
   if (problem === null) return last?.revision ?? 0
   warn(`${problem} Taking a full backup.`)
   return 0
