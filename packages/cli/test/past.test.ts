@@ -3,7 +3,7 @@ import t from 'tap'
 import { fetchFrom } from '#src/backup/fetch.js'
 import { parseArguments } from '#src/arguments.js'
 import { GLOBALS, type GlobalValues } from '#src/globals.js'
-import { timeOf } from '#src/past/moment.js'
+import { parseTime, timeOf } from '#src/past/moment.js'
 import { run } from '#src/run.js'
 import { pair, record } from './fakes.js'
 
@@ -54,6 +54,41 @@ t.test('times as people write them', async t => {
     '10',
   ]
   for (const text of wrong) t.equal(timeOf(text), null, text)
+})
+
+t.test('a day that its month does not have is refused', async t => {
+  for (const text of ['31 Feb 2026 10:00', 'Feb 29 2026', '31-Apr-2026', 'Wed Jun 31 14:05:00 UTC 2026'])
+    t.match(parseTime(text), { ok: false, reason: /does not have/ }, text)
+  for (const text of ['29 Feb 2024', '31 Mar 2026 23:30 -0500', '28 Feb 2026 10:30:31.30 +05:30'])
+    t.equal(timeOf(text)?.(NOW), Date.parse(text), text)
+})
+
+t.test('a zone name with several meanings is accepted only where it is clear', async t => {
+  const { TZ } = process.env
+  t.teardown(() => void (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)))
+  for (const [local, zone, hour] of [
+    ['Asia/Shanghai', 'CST', null],
+    ['Asia/Manila', 'PST', null],
+    ['America/Havana', 'CDT', null],
+    ['UTC', 'cst', null],
+    ['America/Chicago', 'CST', 20],
+    ['America/Mexico_City', 'CST', 20],
+    ['America/Los_Angeles', 'PST', 22],
+    ['America/New_York', 'CDT', 19],
+    ['UTC', 'EST', 19],
+    ['UTC', '-0600 CST', 20],
+    ['UTC', '+0800 CST', null],
+    ['Asia/Shanghai', 'GMT+0800 (CST)', 6],
+  ] as const) {
+    process.env.TZ = local
+    const text = `Sun Mar  1 14:05:00 ${zone} 2026`
+    if (hour === null)
+      t.match(parseTime(text), { ok: false, reason: /ambiguous.*offset/ }, `${zone} in ${local}`)
+    else t.equal(timeOf(text)?.(NOW), Date.UTC(2026, 2, 1, hour, 5), `${zone} in ${local}`)
+  }
+  const { io, err } = record()
+  await run(io, ['backup', 'restore', 'backups', '--at=1 Mar 2026 14:05 CST'])
+  t.match(err(), /ambiguous/, 'also where a revision would do')
 })
 
 function globals(...argv: string[]): GlobalValues {

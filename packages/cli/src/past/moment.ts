@@ -4,6 +4,7 @@ import type { Connection } from '../connection.js'
 import { FAILED } from '../exitStatus.js'
 import type { Flag } from '../flag.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
+import { whyMisread } from './misread.js'
 
 /** A moment in the past, as somebody has written it. */
 export type Moment =
@@ -52,7 +53,7 @@ export function isRelative(when: Moment): boolean {
 
 function dateOf(text: string): number {
   const [, day, clock = '00:00', zone = ''] = ISO.exec(text) ?? []
-  if (day === undefined) return WORDS.test(text) ? Date.parse(text) : Number.NaN
+  if (day === undefined) return WORDS.test(text) && whyMisread(text) === null ? Date.parse(text) : Number.NaN
   // Other programs' 30 February is 2 March.
   if (!new Date(`${day}T00:00Z`).toJSON()?.startsWith(day)) return Number.NaN
   const offset = /^[a-z]+$/i.test(zone)
@@ -63,10 +64,11 @@ function dateOf(text: string): number {
 
 const EXAMPLES = 'such as 14:05, "2026-03-01 14:05", 2026-03-01T14:05:00Z or 10m'
 
-export function parseTime(text: string): Parsed<Moment> {
+/** `wanted`: what the flag takes, for the message. */
+export function parseTime(text: string, wanted = 'a time'): Parsed<Moment> {
   const at = timeOf(text)
   return at === null
-    ? rejected(`must be a time ${EXAMPLES} for ten minutes ago`, FAILED)
+    ? rejected(whyMisread(text) ?? `must be ${wanted} ${EXAMPLES} for ten minutes ago`, FAILED)
     : accepted({ kind: 'time', at })
 }
 
@@ -77,8 +79,7 @@ const parseMoment = (text: string): Parsed<Moment> => {
       ? accepted({ kind: 'revision', revision })
       : rejected('must be a whole number', FAILED)
   }
-  const time = parseTime(text)
-  return time.ok ? time : rejected(`must be a revision, or a time ${EXAMPLES} for ten minutes ago`, FAILED)
+  return parseTime(text, 'a revision, or a time')
 }
 
 const flagOf = (
@@ -87,7 +88,7 @@ const flagOf = (
   parse: (text: string) => Parsed<Moment>,
 ): Flag<Moment | null> => ({ kind: 'value', argument, help, fallback: null, parse })
 
-export const time = (help: string): Flag<Moment | null> => flagOf('time', help, parseTime)
+export const time = (help: string): Flag<Moment | null> => flagOf('time', help, text => parseTime(text))
 /** A revision or a time. */
 export const moment = (help: string): Flag<Moment | null> => flagOf('revision or time', help, parseMoment)
 
