@@ -38,6 +38,8 @@ const KEPT_MS = 600_000
 /** Files that clients fetch. Who loses its connection can go on with the same file for a while. */
 export class Transfers {
   readonly #snapshots: Snapshots
+  /** Every open file, and the one transfer that may read and close it. */
+  readonly #open = new Map<string, { readonly made: MadeSnapshot; readonly owner: Transfer }>()
   readonly #left = new Map<string, { readonly transfer: Transfer; readonly timer: NodeJS.Timeout }>()
 
   constructor(snapshots: Snapshots) {
@@ -46,25 +48,28 @@ export class Transfers {
 
   async begin(since: Revision, signal: AbortSignal): Promise<Result<Transfer>> {
     const made = await this.#snapshots.make(signal, since)
-    if (made.ok)
-      return ok({ id: randomUUID(), file: { ...made.value, wholeBytes: made.value.bytes + HASH_BYTES } })
+    if (made.ok) return ok(this.#handOver(randomUUID(), made.value))
     const [oldest] = this.#left.values()
     if (made.error.code !== 'tooManyRequests' || oldest === undefined) return made
     await this.#drop(oldest.transfer)
     return this.begin(since, signal)
   }
 
-  /** Null: it is not here any more, or somebody is fetching it. */
+  /**
+   * Null: it is not here any more. A client may notice a lost connection long before the member does, so this also takes the file
+   * from a transfer that is still sending it.
+   */
   resume(id: string): Transfer | null {
-    const left = this.#left.get(id)
-    if (left === undefined) return null
-    clearTimeout(left.timer)
+    const open = this.#open.get(id)
+    if (open === undefined) return null
+    clearTimeout(this.#left.get(id)?.timer)
     this.#left.delete(id)
-    return left.transfer
+    return this.#handOver(id, open.made)
   }
 
   /** Its client has gone, and may come back. */
   leave(transfer: Transfer): void {
+    if (!this.#owns(transfer)) return
     const timer = setTimeout(() => void this.#drop(transfer), KEPT_MS)
     timer.unref()
     this.#left.set(transfer.id, { transfer, timer })
@@ -72,6 +77,29 @@ export class Transfers {
 
   close(): void {
     for (const { transfer } of [...this.#left.values()]) void this.#drop(transfer)
+  }
+
+  #handOver(id: string, made: MadeSnapshot): Transfer {
+    const file: SentFile = {
+      wholeBytes: made.bytes + HASH_BYTES,
+      ...made,
+      read: async (offset, length) => {
+        if (!this.#owns(owner)) throw new Error('the file was closed, or resumed on another stream')
+        return made.read(offset, length)
+      },
+      close: async () => {
+        if (!this.#owns(owner)) return
+        this.#open.delete(id)
+        await made.close()
+      },
+    }
+    const owner: Transfer = { id, file }
+    this.#open.set(id, { made, owner })
+    return owner
+  }
+
+  #owns(transfer: Transfer): boolean {
+    return this.#open.get(transfer.id)?.owner === transfer
   }
 
   async #drop(transfer: Transfer): Promise<void> {
