@@ -122,7 +122,11 @@ export class Spread implements Place {
         const folder = this.#folders[at]!
         if (copy === text) continue
         if (copy !== null && isIntact(copy))
-          throw new BackupError(`${folder.name}/${name} belongs to another backup. Leave that directory out.`)
+          throw new BackupError(
+            `${folder.name}/${name} belongs to another backup, or was written while the other directories were unavailable. ` +
+              `Use an empty directory in place of ${folder.name}, and fill it with kvorum backup verify --repair. ` +
+              'Keep the old one: it may hold moments that the others lack.',
+          )
         bad.push({ folder, name, text, state: copy === null ? 'missing' : 'damaged' })
       }
     }
