@@ -47,8 +47,15 @@ export interface Io {
   /**
    * Runs a program with these variables beside its usual ones, and with the output of this process. Null when it has
    * ended well.
+   *
+   * With `stop`, the caller's interruption, this process outlives the program: it passes SIGTERM and SIGHUP on, and ignores
+   * Ctrl-C, which the terminal sends to both. The program is not started if `stop` is aborted already.
    */
-  runProgram(command: readonly string[], variables: Environment): Promise<ProgramFailure | null>
+  runProgram(
+    command: readonly string[],
+    variables: Environment,
+    stop?: AbortSignal,
+  ): Promise<ProgramFailure | null>
   /**
    * Aborted when the process is asked to end, which it then does by itself; asked again, it ends at once.
    * After `until` is aborted, signals end the process as usual.

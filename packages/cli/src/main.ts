@@ -128,7 +128,7 @@ const io: Io = {
   inputBytes,
   readLines,
   closeInput: () => void process.stdin.destroy(),
-  runProgram: async (command, variables) => (await import('./program.js')).runProgram(command, variables),
+  runProgram: async (...asked) => (await import('./program.js')).runProgram(...asked),
   interruption,
   onInterrupt,
   screen: screenOf(process.stdout, process.env),

@@ -1,6 +1,10 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import type { Io } from '#src/io.js'
+import { runProgram } from '#src/program.js'
 import { run } from '#src/run.js'
+import { Connections } from '#src/shell/connections.js'
+import { runInterruptibly } from '#src/shell/interactive.js'
 import { pair, record, type Script } from './fakes.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
@@ -69,4 +73,31 @@ t.test('a listener says why its watch was canceled', async t => {
     status: 1,
     err: /the history before revision 9 has been compacted/,
   })
+})
+
+t.test('a signal that comes just before the command starts is not lost', async t => {
+  t.match(await runProgram([process.execPath, '--eval', ''], {}, AbortSignal.abort()), {
+    reason: /was not started/,
+    status: 1,
+  })
+})
+
+t.test('in the shell, Ctrl-C twice does not take the lock from a command that still runs', async t => {
+  const recorder = record()
+  let pressCtrlC = (): void => undefined
+  const io: Io = {
+    ...recorder.io,
+    onInterrupt: listener => ((pressCtrlC = listener), () => undefined),
+    runProgram: async () => {
+      await nextTurn()
+      pressCtrlC()
+      pressCtrlC()
+      await nextTurn()
+      t.equal(recorder.closed(), 0)
+      return { reason: 'ended with status 7', status: 7 }
+    },
+  }
+  const connections = new Connections(options => io.connect(options))
+  const prompt = async () => ({ kind: 'ended' }) as const
+  t.equal(await runInterruptibly(io, connections, prompt, own => run(own, ['lock', 'l', 'job'])), 7)
 })

@@ -33,8 +33,9 @@ const lock = defineClientCommand<typeof LOCK_FLAGS, LockPlan>({
   usage: '<name> [command ...] [flags]',
   summary: 'Waits for a lock, and holds it while a command runs, or until you stop it.',
   details:
-    'The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Put -- before a command with flags. Without a\n' +
-    'command, the key of the lock is printed as soon as the lock is held.',
+    'The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Put -- before a command with flags. SIGTERM\n' +
+    'and SIGHUP are passed on to the command, and the lock is held until it ends.\n' +
+    'Without a command, the key of the lock is printed as soon as the lock is held.',
   flags: LOCK_FLAGS,
   rest: { least: 1, most: Infinity, areBytes: true },
   prepare: ({ rest: [written = '', ...command], flags }) => {
@@ -47,17 +48,23 @@ const lock = defineClientCommand<typeof LOCK_FLAGS, LockPlan>({
     withConnection(io, globals, async connection => {
       const stop = io.interruption()
       const held = await connection.lock(name, { ttl, value: EMPTY, signal: stop })
-      if (command.length > 0) return runLocked(io, held, command)
+      if (command.length > 0) return runLocked(io, held, command, stop)
       await showHeld(createPrinter(io, globals), connection, held)
       return holdUntil(io, held, stop)
     }),
 })
 
-async function runLocked(io: Io, held: HeldLock, command: readonly string[]): Promise<number> {
-  const failure = await io.runProgram(command, {
+async function runLocked(
+  io: Io,
+  held: HeldLock,
+  command: readonly string[],
+  stop: AbortSignal,
+): Promise<number> {
+  const variables = {
     ETCD_LOCK_KEY: Buffer.from(held.key).toString('utf8'),
     ETCD_LOCK_REV: String(held.revision),
-  })
+  }
+  const failure = await io.runProgram(command, variables, stop)
   if (held.signal.aborted)
     io.say('Error: the lock was lost while the command ran, and another client may have taken it.')
   if (failure !== null) {

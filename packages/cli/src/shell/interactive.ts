@@ -14,13 +14,14 @@ export async function runInterruptibly(
   execute: (io: Io) => Promise<number>,
 ): Promise<number> {
   const stop = new AbortController()
-  let [endsItself, isGone] = [false, false]
+  let [endsItself, isGone, outlivesProgram] = [false, false, false]
   let leave: (status: number) => void = () => undefined
   const left = new Promise<number>(resolve => (leave = resolve))
   const interrupt = (): void => {
     const isAgain = stop.signal.aborted
     stop.abort(new Error('stopped by Ctrl-C'))
-    if (endsItself && !isAgain) return
+    // Closing the connections would release the lock of a program that still runs.
+    if (outlivesProgram || (endsItself && !isAgain)) return
     isGone = true
     void connections.close()
     leave(STOPPED)
@@ -43,6 +44,10 @@ export async function runInterruptibly(
     errorScreen: muffled(io.errorScreen),
     connect: options =>
       isGone ? Promise.reject(new Error('stopped by Ctrl-C')) : connections.connect(options),
+    runProgram: (command, variables, asked) => {
+      outlivesProgram = asked !== undefined
+      return io.runProgram(command, variables, asked).finally(() => (outlivesProgram = false))
+    },
     interruption: () => {
       endsItself = true
       return stop.signal
