@@ -4,6 +4,7 @@ import { defineClientCommand, type Command } from '../command.js'
 import { DONE, FAILED } from '../exitStatus.js'
 import type { Connection } from '../connection.js'
 import { askEndpoint, askEvery, clientUrls } from '../everyEndpoint.js'
+import { Explained } from '../explained.js'
 import { choice, text, toggle } from '../flag.js'
 import { printAnswer } from '../format/answer.js'
 import { toHexIdJsonText, toJsonText } from '../format/json.js'
@@ -11,6 +12,7 @@ import { createPrinter, printHeaderFields, type Printer } from '../format/printe
 import { endpointsOf } from '../globals.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
 import { withConnection } from '../session.js'
+import { findMember, parseMember } from './shardNames.js'
 
 const NO_FLAGS = {} as const
 const PEER_URLS = {
@@ -221,36 +223,53 @@ const replace = defineClientCommand<typeof NO_FLAGS, string>({
     '`kvorum member add` and the URLs of the lost member.',
   flags: NO_FLAGS,
   rest: { least: 1, most: 1 },
-  prepare: ({ rest: [name = ''] }) => accepted(name),
+  prepare: ({ rest: [name = ''] }) => parseMember(name),
   run: (io, globals, name) =>
     withConnection(io, globals, async connection => {
       const { members } = await connection.call('etcdserverpb.Cluster/MemberList', { linearizable: true })
-      const lost = members.find(member => member.name === name || hex(member.ID) === name)
+      const lost = findMember(members, ({ ID }) => ID, name)
       if (lost === undefined) {
         io.say(`Error: there is no member "${name}". kvorum member list shows all members.`)
         return FAILED
       }
-      await connection.call('etcdserverpb.Cluster/MemberRemove', { ID: lost.ID })
+      const newName = lost.name === '' ? name : lost.name
+      await connection.call('etcdserverpb.Cluster/MemberRemove', { ID: lost.ID }).catch((error: unknown) => {
+        throw mayHaveApplied(error) ? new Explained(error, afterUnsureRemoval(lost, newName)) : error
+      })
       const added = connection.call('etcdserverpb.Cluster/MemberAdd', {
         peerURLs: lost.peerURLs,
         isLearner: lost.isLearner,
       })
       const response = await added.catch((error: unknown) => {
-        const urls = lost.peerURLs.join()
-        const learner = lost.isLearner ? ' --learner' : ''
-        io.say(
-          `Member ${hex(lost.ID)} was removed, but the new member was not added. When the other members are healthy, run: ` +
-            `kvorum member add ${lost.name} --peer-urls=${urls}${learner}`,
-        )
-        throw error
+        const advice = mayHaveApplied(error) ? afterUnsureAddition : afterRefusedAddition
+        throw new Explained(error, advice(lost, newName))
       })
       const out = createPrinter(io, globals)
       const id = hex(response.member?.ID ?? 0n)
       printChange(out, 'MemberAdd', response, `Member ${hex(lost.ID)} replaced by member ${id}`)
-      if (out.format === 'simple') printStart(out, lost.name === '' ? name : lost.name, response)
+      if (out.format === 'simple') printStart(out, newName, response)
       return DONE
     }),
 })
+
+const mayHaveApplied = (error: unknown): boolean =>
+  error instanceof Error && 'outcome' in error && (error.outcome === 'unknown' || error.outcome === 'applied')
+
+/** Once a member is removed, the cluster no longer knows its URLs. */
+const addAgain = ({ peerURLs, isLearner }: pb.Member, name: string): string =>
+  `kvorum member add ${name} --peer-urls=${peerURLs.join()}${isLearner ? ' --learner' : ''}`
+
+const afterUnsureRemoval = (lost: pb.Member, name: string): string =>
+  `Member ${hex(lost.ID)} may have been removed. If kvorum member list still shows it, repeat this command. ` +
+  `Otherwise run: ${addAgain(lost, name)}`
+
+const afterUnsureAddition = (lost: pb.Member, name: string): string =>
+  `Member ${hex(lost.ID)} was removed, and the new member may have been added. If kvorum member list shows an unstarted ` +
+  `member at ${lost.peerURLs.join()}, start it with --initial-cluster-state=existing. Otherwise run: ${addAgain(lost, name)}`
+
+const afterRefusedAddition = (lost: pb.Member, name: string): string =>
+  `Member ${hex(lost.ID)} was removed, but the new member was not added. When the other members are healthy, run: ` +
+  addAgain(lost, name)
 
 const moveLeader = defineClientCommand<typeof NO_FLAGS, bigint>({
   name: 'move-leader',

@@ -2,7 +2,7 @@ import type { pb } from '@kvorum/protocol'
 import type { Command } from '../command.js'
 import type { Printer } from '../format/printer.js'
 import { accepted } from '../parsed.js'
-import { hex, listShards, memberNamed } from './shardNames.js'
+import { hex, listShards, memberNamed, parseMember } from './shardNames.js'
 import { defineRootVerb, NO_FLAGS } from './verb.js'
 
 const TITLES = ['ID', 'NAME', 'STATE', 'SHARDS', 'LEADS']
@@ -57,7 +57,7 @@ const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Co
     summary,
     flags: NO_FLAGS,
     rest: { least: 1, most: 1 },
-    prepare: ({ rest: [node = ''] }) => accepted(node),
+    prepare: ({ rest: [node = ''] }) => parseMember(node),
     ask: async (connection, node) =>
       connection.call('kvorum.v1.Shard/Drain', {
         node_id: memberNamed(await listShards(connection), node),

@@ -13,9 +13,26 @@ export function parseShard(given: string): Parsed<number> {
 export const listShards = (connection: Connection): Promise<pb.ListShardsResponse> =>
   connection.call('kvorum.v1.Shard/List', {})
 
-/** By name, or by id in hexadecimal. Rejects where it is neither. */
+/** The member with this name, or this id in hexadecimal. Throws if there are several: names need not be unique. */
+export function findMember<Member extends { readonly name: string }>(
+  members: readonly Member[],
+  idOf: (member: Member) => bigint,
+  given: string,
+): Member | undefined {
+  const ids = (some: readonly Member[]): string => some.map(member => hex(idOf(member))).join(', ')
+  const found = members.filter(member => member.name === given || hex(idOf(member)) === given.toLowerCase())
+  if (found.length > 1)
+    throw new Error(`"${given}" matches several members; use one of their ids: ${ids(found)}`)
+  return found[0]
+}
+
+/** An empty name, as from a variable that is not set, would match a member that has not started. */
+export const parseMember = (given: string): Parsed<string> =>
+  given === '' ? rejected('the name or id of the member is empty') : accepted(given)
+
+/** Throws unless exactly one member has this name or id. */
 export function memberNamed({ nodes }: pb.ListShardsResponse, given: string): bigint {
-  const known = nodes.find(({ name, node_id }) => name === given || hex(node_id) === given.toLowerCase())
+  const known = findMember(nodes, ({ node_id }) => node_id, given)
   if (known === undefined)
     throw new Error(`there is no member "${given}"; kvorum node list shows all members`)
   return known.node_id
