@@ -27,8 +27,13 @@ export function passwordSource(
   return { kind: flags.interactive ? 'asked' : 'line' }
 }
 
-/** Asks twice at a terminal, and never shows what is typed. */
-export async function newPassword(io: Io, source: PasswordSource, user: string): Promise<string> {
+/** Asks twice at a terminal, and never shows what is typed. If nothing is typed, it fails and gives `advice`. */
+export async function newPassword(
+  io: Io,
+  source: PasswordSource,
+  user: string,
+  advice = '',
+): Promise<string> {
   switch (source.kind) {
     case 'written':
       return source.password
@@ -44,6 +49,7 @@ export async function newPassword(io: Io, source: PasswordSource, user: string):
           'a password is needed: use name:password, --new-user-password, or --interactive=false and standard input',
         )
       const password = await io.askSecret(`Password of ${user}: `)
+      if (password === '') throw new Error(`the password is empty${advice === '' ? '' : `; ${advice}`}`)
       const again = await io.askSecret(`Type password of ${user} again for confirmation: `)
       if (password !== again) throw new Error('the passwords are different')
       return password

@@ -37,9 +37,9 @@ t.test('a new password is typed twice, and not shown', async t => {
   const added = await play('user add bob', { secrets: ['pw', 'pw'] })
   t.match(added.calls[0], { request: { name: 'bob', password: 'pw', options: { no_password: false } } })
   t.strictSame(added.prompts, ['Password of bob: ', 'Type password of bob again for confirmation: '])
-  t.match((await play('user passwd bob', { secrets: ['', ''] })).calls[0], {
+  t.match((await play('user passwd bob', { secrets: ['new', 'new'] })).calls[0], {
     name: 'etcdserverpb.Auth/UserChangePassword',
-    request: { name: 'bob', password: '' },
+    request: { name: 'bob', password: 'new' },
   })
   const different = await play('user passwd bob', { secrets: ['pw', 'wp'] })
   t.match(different, { status: 1, err: 'Error: the passwords are different' })
@@ -47,6 +47,16 @@ t.test('a new password is typed twice, and not shown', async t => {
   t.match(await play('user add bob', { secrets: [] }), { status: 1, err: /no password was typed/ })
   const spared = await play('user add bob:x', { secrets: [] })
   t.match(spared.calls[0], { request: { password: 'x' } })
+})
+
+t.test('an empty password is refused at the prompt, and only there', async t => {
+  const added = await play('user add root', { secrets: ['', ''] })
+  t.match(added, { status: 1, err: /the password is empty.*--no-password/ })
+  const changed = await play('user passwd root', { secrets: ['', ''] })
+  t.strictSame([changed.status, changed.err], [1, 'Error: the password is empty'])
+  t.strictSame([...added.calls, ...changed.calls], [])
+  for (const line of ['user add bob:', 'user passwd bob --interactive=false'])
+    t.has((await play(line, { input: '\n' })).calls[0], { request: { name: 'bob', password: '' } })
 })
 
 t.test('user get --detail tells what the roles may', async t => {

@@ -37,7 +37,7 @@ const add = defineVerb({
   ask: async (connection, { user, source, open }, io) =>
     connection.call('etcdserverpb.Auth/UserAdd', {
       name: user,
-      password: await newPassword(io, source, user),
+      password: await newPassword(io, source, user, 'for a user without one, use --no-password'),
       options: { no_password: !open },
     }),
   simple: (out, _response, { user }) => out.line(`User ${user} created`),
