@@ -1,5 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { KvorumError, type RawRequest, type RawResponse, type RawStream } from '@kvorum/client'
+import {
+  KvorumError,
+  sleep as sleepOn,
+  systemClock,
+  type RawRequest,
+  type RawResponse,
+  type RawStream,
+} from '@kvorum/client'
 import type { LeaseId } from '@kvorum/model'
 import type { Init, pb, RpcName } from '@kvorum/protocol'
 import type { WatchControl } from './connection.js'
@@ -79,16 +86,12 @@ export interface Clock {
   readonly timer: (ms: number, callback: () => void) => () => void
 }
 
+/** Node's own timers go off at once if they are given more than 24 days. */
 const REAL_CLOCK: Clock = {
-  now: () => performance.now(),
-  sleep,
-  timer: (ms, callback) => {
-    const timer = setTimeout(callback, Math.min(ms, TIMER_MAX_MS))
-    return () => clearTimeout(timer)
-  },
+  now: () => systemClock.now(),
+  sleep: ms => sleepOn(systemClock, ms),
+  timer: (ms, callback) => systemClock.timer(ms, callback),
 }
-
-const TIMER_MAX_MS = 2 ** 31 - 1
 
 /** How long a renewal may take before another server is asked, so that there is time left for that. */
 const patienceFor = ({ TTL }: pb.LeaseKeepAliveResponse): number => Math.max((TTL * 1000) / 3, 1000)

@@ -168,3 +168,12 @@ t.test('a moment without any answer does not count as writes', async t => {
 t.test('a member at whose address another one answers is not called unstarted', async t => {
   t.match(await blocks([[]]), [/eleven +silent .*another member answers at http:\/\/a:1/])
 })
+
+t.test('the interval may be longer than one timer of Node', async t => {
+  const stop = new AbortController()
+  const warnings = t.capture(process, 'emitWarning')
+  const write = (): void => void setImmediate(() => stop.abort())
+  const io = { ...record().io, write, interruption: () => stop.signal }
+  t.equal(await run(io, ['status', '--watch', '--interval=1000h']), 0)
+  t.strictSame(warnings(), [], 'Node warns of a timer that it shortens to 1 ms')
+})

@@ -131,6 +131,24 @@ t.test('a lease is renewed until it is gone', async t => {
   t.strictSame(sent, [[{ ID: 7n }, { ID: 7n }]], 'one request per answer')
 })
 
+t.test('the pause between renewals may be longer than one timer of Node', async t => {
+  const DAY_MS = 86_400_000
+  const renewed = { ID: '7', TTL: String((90 * DAY_MS) / 1_000) }
+  const { source: streams } = source('etcdserverpb.LeaseKeepAliveResponse', [[renewed, GONE]])
+  const renewals = keepAliveResponses(streams, leaseId(7n), 0)
+  await renewals.next()
+  let pausedMs = 0
+  const timers = t.capture(globalThis, 'setTimeout', (callback: () => void, ms: number) =>
+    setImmediate(() => {
+      pausedMs += ms < 2 ** 31 ? ms : 1
+      callback()
+    }),
+  )
+  const cancels = t.capture(globalThis, 'clearTimeout', clearImmediate)
+  await renewals.next().finally(timers.restore).finally(cancels.restore)
+  t.equal(pausedMs, 30 * DAY_MS)
+})
+
 t.test('renewals go on after a lost server, a closed stream and a restart of all servers', async t => {
   const { ttls, failure } = await renew([LOST], [RENEWED, LOST], [RENEWED], NOBODY, [RENEWED, GONE])
   t.strictSame([ttls, failure], [[3, 3, 3, 0], null])

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep, systemClock } from '@kvorum/client'
 import { DONE } from '../exitStatus.js'
 import type { GlobalValues } from '../globals.js'
 import type { Io, Screen } from '../io.js'
@@ -36,7 +36,7 @@ export async function followStatus(io: Io, globals: GlobalValues, intervalMs: nu
           : Math.max(0, revision - before.revision) / ((at - before.at) / 1000)
       shown.show(view, { time: new Date().toLocaleTimeString('sv'), rate })
       if (revision !== null) before = { revision, at }
-      await sleep(Math.max(at + intervalMs - io.now(), 0), null, { signal: stop }).catch(() => null)
+      await sleep(systemClock, Math.max(at + intervalMs - io.now(), 0), stop).catch(() => null)
     }
   } finally {
     shown.end()
