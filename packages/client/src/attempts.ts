@@ -1,9 +1,10 @@
 import { backoffMs, type RetryPolicy } from './backoff.js'
+import type { CarriedOptions } from './channel.js'
 import type { CallKind } from './classify.js'
 import { sleep, TIMER_MAX_MS } from './clock.js'
 import { KvorumError } from './error.js'
 import type { Headers } from './headers.js'
-import { retryOf, timeoutOf, type CallOptions, type Settings } from './options.js'
+import { retryOf, timeoutOf, type Settings } from './options.js'
 
 /** How much time one call has left, and whether it may be tried again. */
 export class Attempts {
@@ -12,10 +13,12 @@ export class Attempts {
   readonly #settings: Settings
   readonly #retry: RetryPolicy
   readonly #deadline: number
+  readonly #isPatient: boolean
   #failures = 0
   #timeouts = 0
 
-  constructor(settings: Settings, options: CallOptions) {
+  constructor(settings: Settings, options: CarriedOptions) {
+    this.#isPatient = options.isPatient === true
     this.#settings = settings
     this.#retry = retryOf(settings.retry, options.retry)
     this.#deadline = settings.clock.now() + timeoutOf(settings, options)
@@ -30,7 +33,7 @@ export class Attempts {
    * read that needs longer, so each further one doubles the time.
    */
   timeoutMs(kind: CallKind): number {
-    if (kind !== 'read') return this.leftMs()
+    if (kind !== 'read' || this.#isPatient) return this.leftMs()
     return Math.min(this.leftMs(), this.#settings.attemptTimeoutMs * 2 ** Math.max(this.#timeouts - 1, 0))
   }
 

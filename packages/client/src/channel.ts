@@ -9,6 +9,8 @@ import type { OpenStream, StreamUse } from './transport.js'
 /** What calls hand down: those of a program, and what only reads have. */
 export interface CarriedOptions extends CallOptions {
   readonly maxAgeMs?: number
+  /** A read that leaves no time for a second attempt. */
+  readonly isPatient?: boolean
   /** Which write of which session it is. */
   readonly session?: SessionTag
   /** An earlier attempt at this write may have been applied. The response is then the one from that time. */

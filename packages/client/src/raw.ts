@@ -2,6 +2,7 @@ import { misfitOf, rpcNamed, type Init, type pb, type RpcName } from '@kvorum/pr
 import type { CallKind } from './classify.js'
 import type { Endpoints } from './endpoints.js'
 import { invalid } from './error.js'
+import { LIST_ALARMS } from './maintenance.js'
 import { METHODS, type Method } from './method.js'
 import { settingsOf, type CallOptions, type AnyConnectOptions } from './options.js'
 import { responsesOf } from './responses.js'
@@ -56,9 +57,12 @@ export class RawClient {
     request: RawRequest<Name>,
     options: CallOptions = {},
   ): Promise<RawResponse<Name>> {
-    const kind: CallKind = READS.has(name) ? 'read' : 'write'
     const method = methodNamed(name)
     checkMessage(name, request)
+    // A server may be slow to list alarms, and where there is only one, giving up early gains nothing.
+    if (listsAlarms(name, request))
+      return this.#guide.unary(method, request, 'read', { isPatient: this.#endpoints.isOne, ...options })
+    const kind: CallKind = READS.has(name) ? 'read' : 'write'
     return this.#guide.unary(method, request, kind, options)
   }
 
@@ -99,6 +103,12 @@ const READS: ReadonlySet<RpcName> = new Set([
   'kvorum.v1.Shard/List',
   'kvorum.v1.Shard/Plan',
 ])
+
+function listsAlarms(name: RpcName, request: unknown): boolean {
+  if (name !== 'etcdserverpb.Maintenance/Alarm') return false
+  const { action } = request as Init<pb.AlarmRequest>
+  return action === undefined || action === LIST_ALARMS.action
+}
 
 function checkMessage(name: RpcName, message: unknown): void {
   const misfit = misfitOf(rpcNamed(name).request, message)

@@ -4,6 +4,7 @@ import { FakeServer } from './fakeServer.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
 const PUT = 'etcdserverpb.KV/Put'
+const ALARM = 'etcdserverpb.Maintenance/Alarm'
 const WATCH = 'etcdserverpb.Watch/Watch'
 
 t.test('messages as the server sent them, headers and all', async t => {
@@ -27,6 +28,36 @@ t.test('reads are repeated, writes of unknown outcome are not', async t => {
   server.unary(PUT, () => failure)
   await t.rejects(raw.call(PUT, {}), { name: 'KvorumError', indeterminate: true })
   t.equal(server.count(PUT), 1)
+})
+
+t.test('listing alarms is a read, and changing them is a write', async t => {
+  const servers = [await FakeServer.start(t), await FakeServer.start(t)]
+  let calls = 0
+  for (const server of servers) server.unary(ALARM, () => (++calls === 1 ? 'silence' : {}))
+  const endpoints = servers.map(({ endpoint }) => endpoint)
+  const raw = new RawClient({ endpoints, attemptTimeoutMs: 200 })
+  t.teardown(() => raw.close())
+  for (const request of [{ action: 0 }, {}]) {
+    calls = 0
+    await t.resolves(raw.call(ALARM, request))
+  }
+  for (const server of servers)
+    server.unary(ALARM, () => ({ code: 14, details: 'etcdserver: leader changed' }))
+  for (const action of [1, 2])
+    await t.rejects(raw.call(ALARM, { action }), { name: 'KvorumError', indeterminate: true })
+})
+
+t.test('an only server has the whole time to list alarms', async t => {
+  const server = await FakeServer.start(t)
+  server.unary(ALARM, () => 'silence')
+  const raw = new RawClient({ endpoints: server.endpoint, attemptTimeoutMs: 1 })
+  t.teardown(() => raw.close())
+  await raw.ready()
+  await t.rejects(raw.call(ALARM, {}, { timeoutMs: 1_000 }), {
+    code: 'ERR_KV_DEADLINE_EXCEEDED',
+    indeterminate: false,
+  })
+  t.equal(server.count(ALARM), 1)
 })
 
 t.test('a stream carries requests and responses; a lost server is a KvorumError', async t => {
