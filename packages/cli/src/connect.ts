@@ -14,6 +14,7 @@ import {
   rangePieces,
   snapshotResponses,
   watchResponses,
+  type StreamSource,
 } from './streams.js'
 
 /** Connects to any of the endpoints; rejects when none can be reached in time. */
@@ -29,6 +30,7 @@ export async function connect(options: ConnectOptions): Promise<Connection> {
     channelOptions: channelOptionsOf(options),
   }
   const client = new RawClient(settings)
+  const streams: StreamSource = { servers: options.endpoints.length, stream: name => client.stream(name) }
   let locking: KvorumClient | null = null
   try {
     await client.ready(options.dialTimeoutMs)
@@ -45,7 +47,7 @@ export async function connect(options: ConnectOptions): Promise<Connection> {
         }),
     rangeStream: request => explainedStream(rangePieces(client, request), options),
     watch: (request, control) => explainedStream(watchResponses(client, request, control), options),
-    keepAlive: (lease, firstMs = 0) => explainedStream(keepAliveResponses(client, lease, firstMs), options),
+    keepAlive: (lease, firstMs = 0) => explainedStream(keepAliveResponses(streams, lease, firstMs), options),
     snapshot: () => explainedStream(snapshotResponses(client), options),
     fetchPast: request => explainedStream(pastResponses(client, request), options),
     lock: (name, lockOptions) => (locking ??= new KvorumClient(settings)).lock(name, lockOptions),

@@ -10,9 +10,12 @@ import {
 import type { LeaseId } from '@kvorum/model'
 import type { Init, pb, RpcName } from '@kvorum/protocol'
 import type { WatchControl } from './connection.js'
+import { firstToAnswer } from './firstToAnswer.js'
 
 /** Opens streams; a RawClient, or a fake of one. */
 export interface StreamSource {
+  /** How many servers take turns with the streams. Default: 1. */
+  readonly servers?: number
   stream<Name extends RpcName>(name: Name): Promise<RawStream<RawRequest<Name>, RawResponse<Name>>>
 }
 
@@ -110,9 +113,11 @@ export async function* keepAliveResponses(
   // 0 only says that the first renewal is not retried.
   let patienceMs = firstMs > 0 ? firstMs : Infinity
   let mayRetry = isLostServer
+  let renewals = firstMs > 0 ? renewalsAtAnyServer : renewalsAtOneServer
   for (;;) {
     try {
-      for await (const response of renewalsAtOneServer(source, lease, patienceMs, clock)) {
+      for await (const response of renewals(source, lease, patienceMs, clock)) {
+        renewals = renewalsAtOneServer
         patienceMs = patienceFor(response)
         deadline = clock.now() + response.TTL * 1000
         mayRetry = isRetryable
@@ -126,13 +131,37 @@ export async function* keepAliveResponses(
   }
 }
 
-async function* renewalsAtOneServer(
+/** The TTL is not known yet and may be short, so a silent server must not use up all the time. */
+function renewalsAtAnyServer(
   source: StreamSource,
   lease: LeaseId,
   patienceMs: number,
   clock: Clock,
 ): AsyncGenerator<pb.LeaseKeepAliveResponse, void, undefined> {
+  const { servers = 1 } = source
+  // Twice round, because other calls, such as the one for a token, use up turns too.
+  const times = servers > 1 ? 2 * servers : 1
+  const deadline = clock.now() + patienceMs
+  return firstToAnswer(
+    signal => renewalsAtOneServer(source, lease, Math.max(deadline - clock.now(), 0), clock, signal),
+    {
+      times,
+      timer: callback => clock.timer(patienceMs / times, callback),
+      isRetryable,
+    },
+  )
+}
+
+async function* renewalsAtOneServer(
+  source: StreamSource,
+  lease: LeaseId,
+  patienceMs: number,
+  clock: Clock,
+  signal?: AbortSignal,
+): AsyncGenerator<pb.LeaseKeepAliveResponse, void, undefined> {
   const stream = await source.stream('etcdserverpb.Lease/LeaseKeepAlive')
+  if (signal?.aborted === true) return stream.cancel()
+  signal?.addEventListener('abort', () => stream.cancel())
   let isLate = false
   const renew = (withinMs: number): (() => void) => {
     stream.send({ ID: lease })

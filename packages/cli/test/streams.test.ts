@@ -1,4 +1,5 @@
-import t from 'tap'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import t, { type Test } from 'tap'
 import { KvorumError, type RawStream } from '@kvorum/client'
 import { leaseId } from '@kvorum/model'
 import { codec, type pb } from '@kvorum/protocol'
@@ -157,6 +158,70 @@ t.test('renewals go on after a lost server, a closed stream and a restart of all
 t.test('renewals leave a silent server before the lease ends', async t => {
   t.has(await renew([RENEWED, SILENCE], [GONE]), { ttls: [3, 0], failure: null, now: 2_250 })
   t.match(await renew([SILENCE]), { failure: { message: /did not answer the renewal/ }, now: 1_000 })
+})
+
+/** The first renewal, with 1000 ms for it, at servers that take turns and answer after these times. */
+async function firstRenewal(t: Test, ...delays: number[]) {
+  let now = 0
+  const timers = new Set<{ readonly at: number; readonly callback: () => void }>()
+  const timer: Clock['timer'] = (ms, callback) => {
+    const entry = { at: now + ms, callback }
+    timers.add(entry)
+    return () => void timers.delete(entry)
+  }
+  const clock: Clock = { now: () => now, timer, sleep: ms => new Promise(resolve => timer(ms, resolve)) }
+  let [opened, open] = [0, 0]
+  const stream = async () => {
+    const delay = delays[opened++ % delays.length]!
+    let cancel = (): void => undefined
+    const answer = new Promise<void>((resolve, reject) => {
+      const forget = timer(delay, resolve)
+      cancel = () => (forget(), reject(LOST))
+    })
+    async function* responses() {
+      open++
+      try {
+        yield await answer.then(() => ({ TTL: 3 }))
+      } finally {
+        open--
+      }
+    }
+    return { send: () => undefined, cancel, [Symbol.asyncIterator]: responses } as never
+  }
+  const streams = { servers: delays.length, stream }
+  const renewals = keepAliveResponses(streams, leaseId(7n), 1_000, clock)
+  let outcome: 'renewed' | 'failed' | null = null
+  renewals.next().then(
+    () => (outcome = 'renewed'),
+    () => (outcome = 'failed'),
+  )
+  for (await nextTurn(); outcome === null; await nextTurn()) {
+    const due = [...timers].sort((a, b) => a.at - b.at)[0]!
+    timers.delete(due)
+    now = due.at
+    due.callback()
+  }
+  await renewals.return()
+  t.strictSame([open, timers.size], [0, 0], 'no stream or timer is left')
+  return [outcome, now, opened]
+}
+
+t.test('the first renewal asks other servers too, and still waits for a slow one', async t => {
+  t.strictSame(await firstRenewal(t, Infinity, 10), ['renewed', 260, 2])
+  t.strictSame(await firstRenewal(t, 10, Infinity), ['renewed', 10, 1])
+  t.strictSame(await firstRenewal(t, 990), ['renewed', 990, 1])
+  t.strictSame(await firstRenewal(t, 990, 990), ['renewed', 990, 4])
+  t.strictSame(await firstRenewal(t, Infinity, Infinity), ['failed', 1_000, 4])
+})
+
+t.test('a refusal by the second server is reported without waiting for the first', async t => {
+  const { source: streams } = source('etcdserverpb.LeaseKeepAliveResponse', [[SILENCE], [DENIED]])
+  const timer: Clock['timer'] = (ms, callback) => {
+    const immediate = ms < 1_000 ? setImmediate(callback) : undefined
+    return () => clearImmediate(immediate)
+  }
+  const clock = { now: () => 0, sleep: async () => undefined, timer }
+  await t.rejects(keepAliveResponses({ ...streams, servers: 2 }, leaseId(7n), 1_000, clock).next(), DENIED)
 })
 
 t.test('a first renewal that is not to be retried may take its time', async t => {
