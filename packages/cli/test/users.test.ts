@@ -33,6 +33,12 @@ t.test('users', async t => {
   t.equal((await play('user delete bob')).out, 'User bob deleted\n')
 })
 
+t.test('a name may contain a colon if a flag gives the password', async t => {
+  const added = await play('user add system:node --new-user-password=x')
+  t.equal(added.out, 'User system:node created\n')
+  t.has(added.calls[0], { request: { name: 'system:node', password: 'x' } })
+})
+
 t.test('a new password is typed twice, and not shown', async t => {
   const added = await play('user add bob', { secrets: ['pw', 'pw'] })
   t.match(added.calls[0], { request: { name: 'bob', password: 'pw', options: { no_password: false } } })

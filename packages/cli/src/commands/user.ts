@@ -31,6 +31,9 @@ const add = defineVerb({
     const user = colon < 0 ? first : first.slice(0, colon)
     if (user === '') return rejected('an empty user name is not allowed')
     if (flags['no-password']) return accepted({ user: first, source: NO_PASSWORD, open: false })
+    // As in etcdctl, a colon is part of the name if a flag gives the password.
+    if (flags['new-user-password'] !== '')
+      return accepted({ user: first, source: passwordSource(null, flags), open: true })
     const source = passwordSource(colon < 0 ? null : first.slice(colon + 1), flags)
     return accepted({ user, source, open: true })
   },
