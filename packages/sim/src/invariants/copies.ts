@@ -1,5 +1,6 @@
 import { fromUtf8, rangeContains, type KeyRange, type NodeId } from '@kvorum/model'
 import type { NodeState } from '@kvorum/node'
+import { configAt, type Raft } from '@kvorum/raft'
 import type { SwarmOptions } from '../plan/swarm.js'
 import { check } from './violation.js'
 
@@ -69,10 +70,14 @@ function copiesOf({ groups, dormant }: NodeState): Copy[] | null {
   for (const { range, machine, raft } of groups.values()) {
     if (range === null || machine.installing) continue
     if (machine.shard === null) return null
-    copies.push({ range: machine.shard.range, voters: raft?.config.voters.length ?? 0 })
+    copies.push({ range: machine.shard.range, voters: raft === null ? 0 : votersOf(raft) })
   }
   return copies
 }
+
+/** A learner does not count while its promotion is only proposed: it withholds its answer until it has a copy. */
+const votersOf = (raft: Raft): number =>
+  Math.min(raft.config.voters.length, configAt(raft, raft.commit).voters.length)
 
 const withKey = (copies: readonly Copy[], key: Uint8Array): Copy[] =>
   copies.filter(({ range }) => rangeContains(range, key))

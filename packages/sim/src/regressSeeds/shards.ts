@@ -550,4 +550,10 @@ export const SHARD_SEEDS: readonly RegressSeed[] = [
     draw: 16,
     found: 'a new member held its state for a backup before the meta group had a row',
   },
+  {
+    seed: 71701,
+    profile: 'sharedStreams',
+    draw: 18,
+    found: 'the checker counted a learner as a second voter, though its promotion was only proposed',
+  },
 ]
