@@ -2,7 +2,9 @@ import { LIMITS, type GroupId, type Millis, type NodeId, type ShardStep } from '
 import {
   canDrain,
   isBusy,
+  isMerging,
   MERGES_FROM_LEVEL,
+  operationOn,
   planBalance,
   planLeaders,
   wantedNodes,
@@ -68,7 +70,12 @@ export function planOf(
   const splits = splitsOf(state, meta, now, balance)
   // The leadership of an only shard follows the meta group's.
   if (meta.placement.replicas === 0 && cluster.shards.length === 1) return splits
-  const steps = withSplits((meta.placement.replicas > 0 ? planBalance : planLeaders)(cluster, policy), splits)
+  const planned = (meta.placement.replicas > 0 ? planBalance : planLeaders)(cluster, policy)
+  // The move of a shard that is being split or merged would be refused, and use up the round's only proposal.
+  const possible = planned.filter(
+    ({ group }) => !isMerging(meta, group) && operationOn(meta, group) === undefined,
+  )
+  const steps = withSplits(possible, splits)
   const merge = steps.every(({ reason }) => CAN_WAIT.has(reason))
     ? mergeStepOf(state, meta, cluster, now)
     : null
@@ -189,6 +196,10 @@ export function isLed(state: NodeState, group: GroupId): boolean | null {
   if (leader !== null && state.peers.get(leader)?.connected === true) return true
   return state.balancing.leaderless.has(group) ? false : null
 }
+
+/** The shard is elsewhere and has not reported lately. A leader that has lost its majority says so only when it is asked. */
+export const isLeaderRemembered = ({ groups, loads }: NodeState, group: GroupId): boolean =>
+  !groups.has(group) && !loads.told.has(group)
 
 const isHeld = (meta: MetaState, group: GroupId, leader: NodeId | null): boolean =>
   leader !== null && meta.heldLeaders.some(held => held.group === group && held.node === leader)

@@ -1,6 +1,7 @@
 import { META_GROUP, type GroupId, type MergeStep, type ShardStep, type SplitStep } from '@kvorum/model'
 import {
   descriptorOf,
+  isBusy,
   MERGES_FROM_LEVEL,
   replicasAfter,
   wantedNodes,
@@ -11,7 +12,14 @@ import { proposeMeta } from '../calls/metaProposals.js'
 import { leads, metaOf } from '../state/membership.js'
 import { note, type Turn } from '../state/state.js'
 import { askOwn } from '../watch/remoteShards.js'
-import { heldInVain, isLed, noteHeldLeaders, notePresence, planOf } from './balanceView.js'
+import {
+  heldInVain,
+  isLed,
+  isLeaderRemembered,
+  noteHeldLeaders,
+  notePresence,
+  planOf,
+} from './balanceView.js'
 import { driveShardLoads } from './shardLoads.js'
 import { splitBytesOf } from './splitView.js'
 
@@ -47,10 +55,12 @@ function lookForLeaders(turn: Turn, meta: MetaState): void {
   const { state } = turn
   const { looking, leaderless } = state.balancing
   const members = new Set(meta.nodes.map(({ id }) => id))
-  for (const { group, nodes, settled } of meta.placement.shards) {
-    const isAsWanted = settled && nodes.every(node => members.has(node))
-    if (isLed(state, group) === true) leaderless.delete(group)
-    else if (!isAsWanted && !looking.has(group)) lookFor(turn, meta, group)
+  for (const { group, nodes } of meta.placement.shards) {
+    const isAsWanted = !isBusy(meta, group) && nodes.every(node => members.has(node))
+    const seemsLed = isLed(state, group) === true
+    if (seemsLed) leaderless.delete(group)
+    if (isAsWanted || looking.has(group)) continue
+    if (!seemsLed || isLeaderRemembered(state, group)) lookFor(turn, meta, group)
   }
 }
 
