@@ -225,3 +225,34 @@ t.test('the last replicas have nowhere to go', async t => {
   t.equal(reply(cluster.ask(informed(cluster), drain(1, false))).kind, 'done')
   t.equal(reply(cluster.ask(informed(cluster), drain(3))).kind, 'done')
 })
+
+t.test(
+  'shards that were brought together for a merge stay so while a member is slow for a moment',
+  async t => {
+    const cluster = new MiniCluster({
+      nodes: 4,
+      ranges: [RANGES[0]!, { ...RANGES[1]!, end: null }],
+      replicas: 2,
+      oracle: true,
+      balance: { ...balance, mergeBytes: 1_000_000 },
+    })
+    cluster.until(() => [0, 1, 2].every(group => cluster.leaderOf(group) !== undefined))
+    const places = (): string =>
+      metaOf(informed(cluster))
+        .placement.shards.map(({ nodes }) => nodes.join())
+        .join(' ')
+    t.equal(places(), '1,2 3,4')
+    cluster.until(() => places() === '1,2 1,4', 30_000)
+    const slow = cluster.nodes[1]!
+    slow.state.slowness.cause = 'disk'
+    slow.state.slowness.lateAt = cluster.now
+    const seen = new Set<string>()
+    cluster.until(() => seen.add(places()).size > 1 || slow.state.slowness.cause === null)
+    t.same([...seen], ['1,2 1,4'], 'nothing moves to it, and nothing moves back')
+    cluster.until(() => places() === '1,2 1,2', 30_000)
+    slow.state.slowness.cause = 'disk'
+    slow.state.slowness.lateAt = Infinity
+    cluster.until(() => /[34]/.test(places()), 30_000)
+    t.pass('one that stays slow does not stop evening out for ever')
+  },
+)

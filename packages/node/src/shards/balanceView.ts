@@ -26,6 +26,8 @@ import { mergeStepOf } from './mergeView.js'
 export interface Balancing {
   /** Since when each member has been there, or not. Every node notes it, so that a new leader knows it too. */
   readonly presence: Map<NodeId, { present: boolean; since: Millis }>
+  /** Since when members have been slow; noted by every node too. */
+  readonly slowSince: Map<NodeId, Millis>
   /** Since when each leadership that was placed by hand has been held where it is; noted by every node too. */
   readonly held: Map<GroupId, { node: NodeId; since: Millis }>
   /** Shards whose leaders are being asked for; at most one for each of the map. */
@@ -37,6 +39,7 @@ export interface Balancing {
 
 export const createBalancing = (): Balancing => ({
   presence: new Map(),
+  slowSince: new Map(),
   held: new Map(),
   looking: new Set(),
   leaderless: new Set(),
@@ -76,15 +79,34 @@ export function planOf(
     ({ group }) => !isMerging(meta, group) && operationOn(meta, group) === undefined,
   )
   const steps = withSplits(possible, splits)
-  const merge = steps.every(({ reason }) => CAN_WAIT.has(reason))
-    ? mergeStepOf(state, meta, cluster, now)
-    : null
-  if (merge === null) return steps
+  if (!steps.every(({ reason }) => CAN_WAIT.has(reason))) return steps
+  const merge = mergeStepOf(state, meta, cluster, now)
+  if (merge === null)
+    return isMergePutOff(state, meta, cluster, now, balance)
+      ? steps.filter(({ kind }) => kind !== 'move')
+      : steps
   // The level may be long in coming: it needs every member, on a release that knows it.
   if (meta.level < MERGES_FROM_LEVEL) return [...steps, merge]
   const merging = merge.kind === 'merge' ? [merge.group, merge.right] : [merge.group]
   // Evening out would move apart what is brought together.
   return [merge, ...steps.filter(({ kind, group }) => kind === 'transfer' && !merging.includes(group))]
+}
+
+/** A merge waits only for members that have not been slow for long. Evening out would undo the moves made for it so far. */
+function isMergePutOff(
+  state: NodeState,
+  meta: MetaState,
+  { nodes, shards }: BalanceCluster,
+  now: Millis,
+  { deadAfterMs }: BalanceOptions,
+): boolean {
+  const { slowSince } = state.balancing
+  if (meta.level < MERGES_FROM_LEVEL || !nodes.some(({ slow }) => slow)) return false
+  const recovered = nodes.map(node => ({
+    ...node,
+    slow: now - (slowSince.get(node.node) ?? now) >= deadAfterMs,
+  }))
+  return mergeStepOf(state, meta, { nodes: recovered, shards }, now) !== null
 }
 
 /** One step for each shard: a repair comes before its split, and the split before evening out, which then moves only a half. */
@@ -109,16 +131,25 @@ export function mayDrain(state: NodeState, meta: MetaState, now: Millis, node: N
   return canDrain(clusterOf(state, meta, now), policy, node)
 }
 
-/** Every node notes who is there. */
+/** Every node notes who is there, and who is slow. */
 export function notePresence({ state, now }: Turn, meta: MetaState): void {
-  const { presence } = state.balancing
+  const { presence, slowSince } = state.balancing
   for (const { id } of meta.nodes) {
     const peer = state.peers.get(id)
     const present = id === state.options.self || (peer?.connected === true && peer.trusted)
     if (presence.get(id)?.present !== present) presence.set(id, { present, since: now })
+    if (!isSlow(state, id, now)) slowSince.delete(id)
+    else if (!slowSince.has(id)) slowSince.set(id, now)
   }
-  for (const node of presence.keys()) if (!meta.nodes.some(({ id }) => id === node)) presence.delete(node)
+  for (const node of presence.keys()) {
+    if (meta.nodes.some(({ id }) => id === node)) continue
+    presence.delete(node)
+    slowSince.delete(node)
+  }
 }
+
+const isSlow = (state: NodeState, id: NodeId, now: Millis): boolean =>
+  id === state.options.self ? shouldNotLead(state) : now < (state.peers.get(id)?.slowUntil ?? 0)
 
 /** It has been away for so long, as far as this node knows, that its replicas are made again elsewhere. */
 export function isMissingForGood({ state, now }: Turn, node: NodeId): boolean {
@@ -168,7 +199,7 @@ function clusterOf(state: NodeState, meta: MetaState, now: Millis): BalanceClust
       missingMs: seen?.present === true ? 0 : forMs,
       draining: meta.placement.draining.includes(id),
       learner,
-      slow: id === state.options.self ? shouldNotLead(state) : now < (state.peers.get(id)?.slowUntil ?? 0),
+      slow: isSlow(state, id, now),
       full: meta.alarms.active.some(({ member, alarm }) => member === id && alarm === 'noSpace'),
       zone: zoneKey(zoneOf(meta, id)),
     }

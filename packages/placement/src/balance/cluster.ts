@@ -20,7 +20,7 @@ export interface BalanceNode {
   readonly learner: boolean
   /** Its disk or quota has no room: it gets nothing. */
   readonly full: boolean
-  /** Its disk or event loop is slow at present, or it is short of disk space: it gets no leaderships. */
+  /** Its disk or event loop is slow at present, or it is short of disk space: it gets no leaderships, and only replicas that must move and have no other place. */
   readonly slow: boolean
   /** What is in one zone fails together; '': it is in none, and fails alone. */
   readonly zone: string

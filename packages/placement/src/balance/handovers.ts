@@ -16,7 +16,10 @@ export function replicaHandovers(
   loads: Loads,
   policy: BalancePolicy,
 ): Handover[] {
-  const targets = targetsOf(loads, (from, to) => isTarget(to, policy) && differInReplicas(from, to))
+  const targets = targetsOf(
+    loads,
+    (from, to) => isTarget(to, policy) && !to.node.slow && differInReplicas(from, to),
+  )
   const handovers: Handover[] = []
   if (targets.size === 0) return handovers
   for (const shard of shards) {

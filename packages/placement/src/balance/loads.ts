@@ -59,7 +59,7 @@ export const mayLead = (
 
 /**
  * Who is to have a replica of this shard in place of `from`: of those who may, the one with the fewest others in its zone,
- * and of these the one that carries least. Null: nobody may.
+ * and of these the one that carries least. A slow one comes last, because its disk may be full. Null: nobody may.
  */
 export function bestTarget(
   shard: BalanceShard,
@@ -69,8 +69,11 @@ export function bestTarget(
 ): NodeLoad | null {
   const zones = zonesBeside(shard, from, loads)
   let best: { load: NodeLoad; crowd: number } | null = null
-  for (const load of loads.values()) {
-    if (shard.replicas.includes(load.node.node) || !isTarget(load, policy)) continue
+  const targets = [...loads.values()].filter(
+    load => !shard.replicas.includes(load.node.node) && isTarget(load, policy),
+  )
+  const well = targets.filter(({ node }) => !node.slow)
+  for (const load of well.length > 0 ? well : targets) {
     const crowd = crowdIn(load.node.zone, zones)
     if (best === null || crowd < best.crowd || (crowd === best.crowd && carriesLess(load, best.load)))
       best = { load, crowd }

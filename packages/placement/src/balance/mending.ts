@@ -90,7 +90,7 @@ export function spreadShard(shard: BalanceShard, loads: Loads, policy: BalancePo
   const from = mostCrowded(shard, followers, loads)
   if (from === null || from.crowd === 0) return null
   const target = bestTarget(shard, from.node, loads, policy)
-  if (target === null) return null
+  if (target === null || target.node.slow) return null
   const isBetter = crowdIn(target.node.zone, zonesBeside(shard, from.node, loads)) < from.crowd
   if (!isBetter) return null
   return { kind: 'move', group: shard.group, from: from.node, to: target.node.node, reason: 'zonesUneven' }

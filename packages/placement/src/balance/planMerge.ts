@@ -28,9 +28,9 @@ export function planMerge(
   return best === undefined ? null : stepFor(nodes, best.left, best.right)
 }
 
-/** A member that misses a merge needs a snapshot afterwards, so none begins by itself while one is away. */
-const isFit = ({ presentMs, draining, full }: BalanceNode): boolean =>
-  presentMs !== null && !draining && !full
+/** A member that misses a merge needs a snapshot afterwards, so none begins by itself while one is away or slow. */
+const isFit = ({ presentMs, draining, full, slow }: BalanceNode): boolean =>
+  presentMs !== null && !draining && !full && !slow
 
 const onlyOf = (shard: BalanceShard, other: BalanceShard): NodeId[] =>
   shard.replicas.filter(node => !other.replicas.includes(node))

@@ -23,12 +23,12 @@ const isOverloaded = (weight: number, other: number): boolean =>
 
 /**
  * The busy shard that should leave an overloaded node. If that makes the numbers uneven, evening them out hands a
- * lighter shard back, so there has to be one. A slow node may carry little, but has no room for more.
+ * lighter shard back, so there has to be one.
  */
 export function relieve(handovers: readonly Handover[], measure: Measure): Handover | null {
   const { count, weight } = measure
   const isWanted = ({ shard, from, to }: Handover): boolean =>
-    shard.weight > 0 && !to.node.slow && isOverloaded(weight(from), weight(to))
+    shard.weight > 0 && isOverloaded(weight(from), weight(to))
   const wanted = handovers.filter(isWanted)
   if (wanted.length === 0) return null
   const lightest = lightestOf(handovers)
