@@ -91,6 +91,8 @@ export class FakeNode implements KvNode {
   watchRefusal: WatchRefusal | null = null
   counters: Record<string, number> = {}
   learner = false
+  /** How the other member is seen in the list of shards. */
+  other = { learner: false, connected: true }
   size = { logicalBytes: 1000, diskBytes: 5000, quotaBytes: 2048 }
   log = { logTerm: 7, committed: 42, applied: 41 }
   level = 1
@@ -352,7 +354,7 @@ export class FakeNode implements KvNode {
       shards,
       nodes: [
         { ...node, shards: shards.length, leads: shards.length },
-        { ...node, node: OTHER_MEMBER, name: 'two', shards: 0, leads: 0 },
+        { ...node, ...this.other, node: OTHER_MEMBER, name: 'two', shards: 0, leads: 0 },
       ],
     }
   }

@@ -175,6 +175,16 @@ t.test('moves and hand-overs that cannot be', t =>
   }),
 )
 
+t.test('no move to a member that is down', t =>
+  withServer(t, async (caller, { node }) => {
+    node.plan = { ...node.plan, replicas: 1 }
+    node.other.connected = false
+    const down = 'kvorum: the replica cannot be placed there: member b0b is down'
+    await refused(t, caller, MOVE, { shard: 1, from_id: node.self, to_id: OTHER_MEMBER }, 3, down)
+    t.ok(node.seen.every(({ request }) => request.kind === 'barrier'))
+  }),
+)
+
 t.test('a move names what it was decided by, and a drain can be taken back', t =>
   withServer(t, async (caller, { node }) => {
     const { self } = node

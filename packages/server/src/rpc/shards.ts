@@ -83,6 +83,9 @@ export const shardMove: Unary<'kvorum.v1.Shard/Move'> = async (edge, request, ca
   const { group, replicas } = shard.value
   if (!replicas.includes(from)) return misplaced(from, group, 'has no replica of')
   if (replicas.includes(to)) return misplaced(to, group, 'already has a replica of')
+  const target = view.value.nodes.find(({ node }) => node === to)
+  // The move could not be taken back, and would hold up others until the member returns or is taken for dead.
+  if (target?.connected === false) return unfit(to, 'is down')
   const nodes = replicasAfter(replicas, { from, to })
   const moved = await command(edge, call, {
     kind: 'placeShard',
@@ -165,5 +168,7 @@ function shardNamed({ shards }: ShardsView, number: number): Result<ShardView> {
   return shard === undefined ? refuse('shardNotFound') : ok(shard)
 }
 
-const misplaced = (node: NodeId, group: GroupId, what: string) =>
-  refuse('placeInvalid', { detail: `member ${node.toString(16)} ${what} shard ${group}` })
+const unfit = (node: NodeId, why: string) =>
+  refuse('placeInvalid', { detail: `member ${node.toString(16)} ${why}` })
+
+const misplaced = (node: NodeId, group: GroupId, what: string) => unfit(node, `${what} shard ${group}`)
