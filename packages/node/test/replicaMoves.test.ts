@@ -237,5 +237,5 @@ t.test('what cannot be moved', async t => {
   const everywhere = new MiniCluster()
   everywhere.until(() => everywhere.leaderOf(0) !== undefined)
   t.equal(code(meta(everywhere, place([1, 2, 3], [1, 2]))), 'shardNotPlaced')
-  t.equal(code(meta(everywhere, { kind: 'drainNode', node: id(1), drain: true })), 'drainNowhere')
+  t.equal(code(meta(everywhere, { kind: 'drainNode', node: id(1), drain: true })), 'shardNotPlaced')
 })

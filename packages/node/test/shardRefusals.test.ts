@@ -78,7 +78,7 @@ t.test('the last replicas are not drained', async t => {
   t.strictSame(known(cluster), before)
   const whole = new MiniCluster({ oracle: true })
   whole.until(() => [0, 1].every(group => whole.leaderOf(group) !== undefined))
-  t.match(whole.ask(whole.nodes[0]!, drain(2)), { ok: false, error: { code: 'drainNowhere' } })
+  t.match(whole.ask(whole.nodes[0]!, drain(2)), { ok: false, error: { code: 'shardNotPlaced' } })
   t.match(whole.ask(whole.nodes[0]!, move([1, 2, 3], [1, 2])), {
     ok: false,
     error: { code: 'shardNotPlaced' },

@@ -149,6 +149,7 @@ t.test('moves and hand-overs that cannot be', t =>
   withServer(t, async (caller, { node }) => {
     const { self } = node
     const id = self.toString(16)
+    node.plan = { ...node.plan, replicas: 1 }
     await refused(t, caller, MOVE, { shard: 9, from_id: self, to_id: 1n }, 5, 'kvorum: no such shard')
     const nowhere = 'kvorum: the replica cannot be placed there: member'
     const none = `${nowhere} b0b has no replica of shard 1`
@@ -185,6 +186,17 @@ t.test('no move to a member that is down', t =>
   }),
 )
 
+t.test('a move without --replicas, or to a learner, is refused for that reason', t =>
+  withServer(t, async (caller, { node }) => {
+    const everywhere = 'kvorum: every member has a replica of every shard, so none can be moved'
+    await refused(t, caller, MOVE, { shard: 1, from_id: node.self, to_id: node.self }, 9, everywhere)
+    node.plan = { ...node.plan, replicas: 1 }
+    node.other.learner = true
+    const learner = 'kvorum: the replica cannot be placed there: member b0b is a learner: promote it first'
+    await refused(t, caller, MOVE, { shard: 1, from_id: node.self, to_id: OTHER_MEMBER }, 3, learner)
+  }),
+)
+
 t.test('a move names what it was decided by, and a drain can be taken back', t =>
   withServer(t, async (caller, { node }) => {
     const { self } = node
@@ -205,6 +217,7 @@ t.test('a move names what it was decided by, and a drain can be taken back', t =
         incarnation: 0n,
       })) as never,
     }
+    node.plan = { ...node.plan, replicas: 1 }
     node.meta.placement = {
       replicas: 1,
       draining: [],

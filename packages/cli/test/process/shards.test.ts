@@ -68,9 +68,9 @@ t.test('shards are split through the command under load, and a leader is killed 
   const refusals: readonly (readonly [argv: readonly string[], why: RegExp])[] = [
     [['shard', 'split', '--at', 'key-4'], /the key must lie inside the shard, after its first key/],
     [['shard', 'split', '--at', 'x', '--shard', '99'], /no such shard/],
-    [['shard', 'move', '1', '--from', 'n1', '--to', 'n2'], /already has a replica of shard 1/],
+    [['shard', 'move', '1', '--from', 'n1', '--to', 'n2'], /every member has a replica of every shard/],
     [['shard', 'transfer', '1', '--to', 'n9'], /there is no member "n9"/],
-    [['node', 'drain', 'n1'], /can take the replicas: add a member first/],
+    [['node', 'drain', 'n1'], /every member has a replica of every shard/],
   ]
   for (const [argv, why] of refusals) t.match(await ask(nodes, ...argv), { status: 1, stderr: why })
   t.equal((await settled(nodes, 3)).length, 3, 'nothing is half done')

@@ -92,6 +92,7 @@ function judgeDrain(
   now: Millis,
 ): ErrorCode | null {
   if (!drain || seatOf(meta, node) === undefined) return null
+  if (meta.placement.replicas === 0) return 'shardNotPlaced'
   return mayDrain(state, meta, now, node) ? null : 'drainNowhere'
 }
 

@@ -125,8 +125,6 @@ const CAN_WAIT: ReadonlySet<ShardStep['reason']> = new Set([
 
 /** Whether what the node holds has somewhere else to go. */
 export function mayDrain(state: NodeState, meta: MetaState, now: Millis, node: NodeId): boolean {
-  const { replicas } = meta.placement
-  if (replicas === 0) return false
   const policy = policyOf(meta, state.options.balance ?? DEFAULT_BALANCE)
   return canDrain(clusterOf(state, meta, now), policy, node)
 }

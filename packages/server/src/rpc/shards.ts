@@ -81,9 +81,11 @@ export const shardMove: Unary<'kvorum.v1.Shard/Move'> = async (edge, request, ca
   const shard = shardNamed(view.value, request.shard)
   if (!shard.ok) return shard
   const { group, replicas } = shard.value
+  if (view.value.replicas === 0) return refuse('shardNotPlaced')
   if (!replicas.includes(from)) return misplaced(from, group, 'has no replica of')
   if (replicas.includes(to)) return misplaced(to, group, 'already has a replica of')
   const target = view.value.nodes.find(({ node }) => node === to)
+  if (target?.learner === true) return unfit(to, 'is a learner: promote it first')
   // The move could not be taken back, and would hold up others until the member returns or is taken for dead.
   if (target?.connected === false) return unfit(to, 'is down')
   const nodes = replicasAfter(replicas, { from, to })
