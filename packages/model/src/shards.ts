@@ -18,6 +18,8 @@ export interface ShardView {
   readonly epoch: Epoch
   /** 0n: not known here. */
   readonly leader: NodeId | 0n
+  /** The member that an operator has made its leader, while the balancer respects that; null: none. */
+  readonly heldAt: NodeId | null
   /** Where its replicas are, or are to be while they move; ascending. */
   readonly replicas: readonly NodeId[]
   /** Of this node's replica, or else as the leader last reported it; 0: neither is known. */

@@ -18,6 +18,14 @@ const view = ({ state }: MiniNode) => shardsViewOf(state) ?? NOTHING
 const command = (cluster: MiniCluster, meta: MetaCommand) =>
   cluster.ask(cluster.nodes[0]!, { kind: 'meta', command: encodeMetaCommand(meta) })
 
+t.test('a node sees where a leadership is held', async t => {
+  const cluster = new MiniCluster({ oracle: true })
+  cluster.until(() => [0, 1].every(group => cluster.leaderOf(group) !== undefined))
+  const node = cluster.nodes[0]!
+  t.ok(command(cluster, { kind: 'holdLeader', group: groupId(1), node: node.id, hold: true }).ok)
+  t.equal(view(node).shards[0]?.heldAt, node.id)
+})
+
 t.test('every node sees the shards, their leaders and what is under way', async t => {
   const cluster = new MiniCluster({ oracle: true })
   const isKnown = (): boolean =>

@@ -87,6 +87,8 @@ export class FakeNode implements KvNode {
   refusal: ErrorCode | null = null
   /** Of commands of the meta group alone. */
   metaRefusal: ErrorCode | null = null
+  /** Of transfers of a leadership alone. */
+  transferRefusal: ErrorCode | null = null
   /** Of the next watch that is asked for. */
   watchRefusal: WatchRefusal | null = null
   counters: Record<string, number> = {}
@@ -209,8 +211,9 @@ export class FakeNode implements KvNode {
       case 'transaction':
       case 'transactionRead':
       case 'barrier':
-      case 'moveLeader':
         return { kind: 'done' }
+      case 'moveLeader':
+        return this.transferRefusal === null ? { kind: 'done' } : { code: this.transferRefusal }
     }
   }
 
@@ -343,6 +346,7 @@ export class FakeNode implements KvNode {
       range,
       epoch,
       leader: this.leader as NodeId,
+      heldAt: this.meta.heldLeaders.find(held => held.group === group)?.node ?? null,
       replicas: [this.self],
       logicalBytes: 1000,
       operation: this.operations.get(group) ?? ({ kind: 'none' } as const),

@@ -18,6 +18,7 @@ const SHARDS = Object.entries(LEADERS).map(([start, leader], at, all): ShardView
     range: { start: bytes(start), end: end === undefined ? null : bytes(end) },
     epoch: 1,
     leader: nodeId(leader),
+    heldAt: null,
     replicas: [],
     logicalBytes: 0,
     operation: { kind: 'none' },

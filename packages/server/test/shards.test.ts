@@ -121,6 +121,18 @@ t.test('a hand-over is kept by the balancer', t =>
   }),
 )
 
+t.test('a hand-over that fails leaves the leadership held where it was', t =>
+  withServer(t, async (caller, { node }) => {
+    node.transferRefusal = 'noLeader'
+    for (const holders of [[], [node.self], [OTHER_MEMBER]]) {
+      const before = holders.map(holder => ({ group: groupId(1), node: holder }))
+      node.meta.heldLeaders = before
+      await refused(t, caller, TRANSFER, { shard: 1, to_id: node.self }, 14, 'etcdserver: no leader')
+      t.strictSame(node.meta.heldLeaders, before)
+    }
+  }),
+)
+
 t.test('a split, and what is no split', t =>
   withServer(t, async (caller, { node }) => {
     const inside = 'kvorum: the key must lie inside the shard, after its first key'

@@ -10,6 +10,7 @@ export function shardsViewOf(state: NodeState): ShardsView | null {
   if (meta === null) return null
   // There may be thousands: each is looked up once.
   const places = new Map(meta.placement.shards.map(placed => [placed.group, placed]))
+  const held = new Map(meta.heldLeaders.map(({ group, node }) => [group, node]))
   const voters = meta.nodes.filter(({ learner }) => !learner).map(({ id }) => id)
   const shards = meta.shards.shards.map(({ group, range, epoch, replicas }): ShardView => {
     const placed = places.get(group)
@@ -21,6 +22,7 @@ export function shardsViewOf(state: NodeState): ShardsView | null {
       range,
       epoch,
       leader: leaderToTell(state, group),
+      heldAt: held.get(group) ?? null,
       replicas: placed?.nodes ?? voters,
       logicalBytes:
         state.groups.get(group)?.machine.shard?.logicalBytes ?? state.loads.told.get(group)?.bytes ?? 0,
