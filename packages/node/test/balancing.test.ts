@@ -116,6 +116,23 @@ t.test('a leader that was placed by hand stays for its time', async t => {
   t.pass('when its time is over it is handed back')
 })
 
+t.test('placing a leader again renews its time, and not that of others', async t => {
+  const cluster = new MiniCluster({ nodes: 3, ranges: RANGES, balance: { ...balance, holdLeaderMs: 2_000 } })
+  cluster.until(() => [0, ...groups].every(each => cluster.leaderOf(each) !== undefined))
+  const hold = (group: number): void => {
+    const command = encodeMetaCommand({ kind: 'holdLeader', group: groupId(group), node: id(1), hold: true })
+    reply(cluster.ask(informed(cluster), { kind: 'meta', command }))
+  }
+  const held = (): number[] => metaOf(informed(cluster)).heldLeaders.map(({ group }) => group)
+  hold(1)
+  hold(2)
+  cluster.run(1_000)
+  hold(1)
+  cluster.until(() => held().length < 2)
+  t.same(held(), [1])
+  cluster.until(() => held().length === 0)
+})
+
 t.test('a dead node is replaced after its time, and what comes back is filled again', async t => {
   const cluster = running()
   const dead = cluster.nodes.find(node => node !== cluster.leaderOf(0))!

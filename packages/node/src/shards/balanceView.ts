@@ -29,7 +29,7 @@ export interface Balancing {
   /** Since when members have been slow; noted by every node too. */
   readonly slowSince: Map<NodeId, Millis>
   /** Since when each leadership that was placed by hand has been held where it is; noted by every node too. */
-  readonly held: Map<GroupId, { node: NodeId; since: Millis }>
+  readonly held: Map<GroupId, { hold: HeldLeader; since: Millis }>
   /** Shards whose leaders are being asked for; at most one for each of the map. */
   readonly looking: Set<GroupId>
   /** Those of which nobody has answered; the same bound. */
@@ -156,11 +156,11 @@ export function isMissingForGood({ state, now }: Turn, node: NodeId): boolean {
   return seen !== undefined && !seen.present && now - seen.since >= deadAfterMs
 }
 
-/** Every node notes since when leaderships are held. */
+/** Every node notes since when leaderships are held. Each command makes a new record, so repeating one renews its time. */
 export function noteHeldLeaders({ state, now }: Turn, meta: MetaState): void {
   const { held } = state.balancing
-  for (const { group, node } of meta.heldLeaders)
-    if (held.get(group)?.node !== node) held.set(group, { node, since: now })
+  for (const hold of meta.heldLeaders)
+    if (held.get(hold.group)?.hold !== hold) held.set(hold.group, { hold, since: now })
   for (const group of held.keys())
     if (!meta.heldLeaders.some(other => other.group === group)) held.delete(group)
 }
