@@ -1,5 +1,6 @@
 import {
   groupId,
+  LIMITS,
   nodeId,
   pointRange,
   utf8,
@@ -470,4 +471,26 @@ t.test('a watch id may be used and canceled twice before the shard has been hear
     told(node, 5).map(({ kind }) => kind),
     ['created', 'canceled', 'created', 'canceled'],
   )
+})
+
+t.test('a watch of a shard elsewhere and a replica that is beyond repair ends', async t => {
+  const cluster = five()
+  const [here, elsewhere] = [groupId(1), groupId(2)]
+  const node = cluster.nodes.find(({ state }) => state.groups.has(here) && !state.groups.has(elsewhere))!
+  watch(node, 1)
+  cluster.until(() => isCreated(node, 1))
+  for (let times = 0; times <= LIMITS.repairsMax; times++) {
+    node.put({ kind: 'logDamaged', group: here, problem: 'a test' })
+    cluster.run(2_000)
+  }
+  const reason = 'etcdserver: no leader'
+  t.match(told(node, 1), [{ kind: 'created' }, { kind: 'canceled', reason }])
+  watch(node, 2)
+  watch(node, 3, { range: HALVES[1]! })
+  cluster.run(200)
+  t.match(
+    node.watched.find(({ kind }) => kind === 'refused'),
+    { reason },
+  )
+  t.ok(isCreated(node, 3), 'the other shard can still be watched')
 })

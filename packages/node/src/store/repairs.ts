@@ -1,4 +1,4 @@
-import { LIMITS, type Millis } from '@kvorum/model'
+import { LIMITS, type GroupId, type Millis } from '@kvorum/model'
 import { note, type Group, type Turn } from '../state/state.js'
 
 /** How a replica gets its rows back when they were damaged, and when it does not. */
@@ -36,6 +36,13 @@ export const isUnfilled = ({ repairs }: Group): boolean => repairs.told
 /** It is damaged, and stays so until an operator steps in. */
 export const isBeyondRepair = (group: Group): boolean =>
   group.quarantined !== null && (group.raft === null || group.repairs.givenUp || isUnfilled(group))
+
+export function isAnyBeyondRepair({ state }: Turn, ids: readonly GroupId[]): boolean {
+  return ids.some(id => {
+    const group = state.groups.get(id)
+    return group !== undefined && isBeyondRepair(group)
+  })
+}
 
 /** Done from time to time. Where no member has the data, nobody but the operator can bring it back. */
 export function noticeUnfilled(turn: Turn, { id, raft, installing, waitingOffer, repairs }: Group): void {

@@ -10,6 +10,7 @@ import { accountPart, newMergedWatch, noneAccounted, promisedPast, type Accounte
 import { isElsewhere } from '../calls/remotes.js'
 import { lagsAfterSnapshot } from '../state/lag.js'
 import type { Turn } from '../state/state.js'
+import { isAnyBeyondRepair } from '../store/repairs.js'
 import { waitsForGap } from './asking.js'
 import { createShardHub, isUnused, type ShardHub } from './hub.js'
 import { servedMachine } from './hubState.js'
@@ -57,7 +58,8 @@ export function isRemote(turn: Turn, groups: readonly GroupId[]): boolean {
       isAnyMissing = true
     } else if (lagsAfterSnapshot(turn.state.groups.get(id)!) && mayAskFor(turn, id)) isAnyMissing = true
   }
-  return isAnyMissing
+  // Calls for a damaged replica fail here, so the hub would never hear of that shard.
+  return isAnyMissing && !isAnyBeyondRepair(turn, groups)
 }
 
 const mayAskFor = ({ state }: Turn, id: GroupId): boolean =>

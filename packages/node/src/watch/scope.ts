@@ -3,7 +3,7 @@ import { descriptorOf, shardsIn, type ShardMap } from '@kvorum/placement'
 import { isUnchecked } from '../state/checking.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import type { Group, Turn } from '../state/state.js'
-import { isBeyondRepair } from '../store/repairs.js'
+import { isAnyBeyondRepair } from '../store/repairs.js'
 import { createShardHub, type ShardHub } from './hub.js'
 import { isOracleMode, leaveDense, machineOf, nameOf } from './leaveDense.js'
 import { createMerging } from './merging.js'
@@ -19,6 +19,7 @@ export function groupsFor({ state }: Turn, range: KeyRange): readonly GroupId[] 
 
 /** Null: no watch of these shards is possible here. */
 export function hubFor(turn: Turn, ids: readonly GroupId[]): ShardHub | null {
+  if (isAnyBeyondRepair(turn, ids)) return null
   if (isRemote(turn, ids)) return remoteHub(turn, ids)
   const { hub, groups } = turn.state
   if (!ids.every(id => hub.shards.has(id))) return null
@@ -54,9 +55,8 @@ function mergedHub(turn: Turn, groups: readonly GroupId[]): ShardHub {
 export function hasNoState(turn: Turn, range: KeyRange): boolean {
   const { shards, groups: here } = turn.state
   const ids = groupsFor(turn, range)
-  if (isRemote(turn, ids)) return false
+  if (isRemote(turn, ids) || isAnyBeyondRepair(turn, ids)) return false
   const groups = ids.map(id => here.get(id))
-  if (groups.some(group => group !== undefined && isBeyondRepair(group))) return false
   return groups.some(
     group =>
       // On the map, and still to come here: by a split, or by a snapshot.
