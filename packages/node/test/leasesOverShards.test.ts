@@ -168,6 +168,23 @@ void t.test('no other shard prepares the end of a lease before its home has', as
   cluster.until(() => keysIn(cluster, node).length === 0)
 })
 
+void t.test('an expired lease has no time left while its revocation waits for a shard', async t => {
+  const cluster = threeShards()
+  const [node] = cluster.nodes as [MiniNode]
+  ledBy(cluster, node)
+  reply(cluster.ask(node, grant(7n, 2)))
+  reply(cluster.ask(node, put('z', '1', 7n)))
+  cluster.until(() => locks(cluster) === 0)
+  cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === 3
+  cluster.until(() => node.state.counters.leasesExpired > 0)
+  const asked: ClientRequest = { kind: 'leaseTimeToLive', id: leaseId(7n), keys: false }
+  for (let seconds = 0; seconds < 8; seconds++) {
+    t.match(reply(cluster.ask(node, asked)), { remaining: 0 })
+    cluster.run(1_000)
+  }
+  t.equal(node.state.counters.leasesExpired, 1)
+})
+
 void t.test('many keys are attached at once, and more than are locked one by one', async t => {
   const cluster = threeShards()
   t.ok(cluster.ask(cluster.nodes[0]!, grant(5n)).ok)

@@ -127,9 +127,9 @@ function expireSpread(turn: Turn, group: Group, leases: LeaseClock): void {
 }
 
 function expire(turn: Turn, group: Group, leases: LeaseClock, id: LeaseId): void {
+  if (!leases.revoking.has(id)) turn.state.counters.leasesExpired++
   leases.revoking.add(id)
   setDeadline(leases, id, turn.now + REVOKE_RETRY_MS)
-  turn.state.counters.leasesExpired++
   turn.touched.add(group)
   const call = openCall(turn, { kind: 'self' }, revocation(group, id), turn.now + REVOKE_RETRY_MS)
   if (call === null) return

@@ -29,7 +29,8 @@ export function timeToLive(turn: Turn, group: Group, call: Call, request: Asked)
   const { id } = request
   const shard = shardOfGroup(group)
   const lease = shard?.leases.get(id)
-  const due = group.leases?.deadlines.get(id)
+  // The deadline of an expired lease only says when its revocation is tried again.
+  const due = group.leases?.revoking.has(id) === true ? turn.now : group.leases?.deadlines.get(id)
   const header = { revision: shard?.revision ?? 0, term: termOf(turn.state, group) }
   if (request.part !== undefined) {
     if (awaitsLocks(turn, group, call)) awaitLeader(turn, group, call)
