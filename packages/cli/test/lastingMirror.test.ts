@@ -1,3 +1,4 @@
+import { mock } from 'node:test'
 import { KvorumError } from '@kvorum/client'
 import { codec, type pb } from '@kvorum/protocol'
 import t from 'tap'
@@ -14,6 +15,8 @@ interface Store {
   readonly cluster?: string
   /** What answers at the same address once the mirror watches. */
   readonly successor?: Store
+  /** Is called instead of ending the watch, which then stays silent. */
+  readonly whenSilent?: () => void
   /** A minute passes before each one. */
   readonly responses?: readonly object[]
 }
@@ -55,12 +58,13 @@ async function mirror(source: Store, destination: Store, ...flags: string[]): Pr
       return name.endsWith('Txn') ? txn(store, request) : range(store, request)
     }
     async function* watch(): AsyncGenerator<pb.WatchResponse> {
-      const { responses = [], successor = store } = store
+      const { responses = [], successor = store, whenSilent } = store
       store = successor
       for (const response of responses) {
         await io.pause(60_000)
         yield codec('etcdserverpb.WatchResponse').fromJson(response)
       }
+      if (whenSilent !== undefined) await new Promise(() => whenSilent())
     }
     return { ...(await io.connect(options)), call, watch } as Connection
   }
@@ -121,6 +125,16 @@ t.test('a running mirror stops when its source is replaced', async t => {
     t.match(await mirror(source, destination, '--prefix=a/'), HOW_TO_GO_ON)
     t.strictSame(copies(destination), ['a/1'])
   }
+})
+
+t.test('a running mirror stops when its source falls behind the position', async t => {
+  mock.timers.enable({ apis: ['setInterval'] })
+  t.teardown(() => mock.timers.reset())
+  const destination = storeOf([])
+  const whenSilent = (): void => mock.timers.tick(5_000)
+  const source = { ...storeOf(['a/1']), successor: storeOf(['a/old'], 4), whenSilent }
+  t.match(await mirror(source, destination, '--prefix=a/'), /revision 10, which the source has not reached/)
+  t.strictSame(copies(destination), ['a/1'])
 })
 
 t.test('a position of an older release is resumed, and learns its cluster', async t => {

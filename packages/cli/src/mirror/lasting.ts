@@ -128,46 +128,55 @@ export class LastingMirror {
 
   /** Until the history from there on is gone. */
   async #follow(from: number): Promise<void> {
+    const control: WatchControl = { askProgress: null }
+    let timer: NodeJS.Timeout | undefined
+    const restored = new Promise<never>((_, reject) => {
+      timer = setInterval(() => void this.#look(control).catch(reject), ASK_MS)
+    })
+    try {
+      await Promise.race([this.#copyChanges(from, control), restored])
+    } finally {
+      clearInterval(timer)
+    }
+  }
+
+  async #copyChanges(from: number, control: WatchControl): Promise<void> {
     const { connection, range } = this.#source
     const isOrdered = await hasOrderedProgress(connection)
     const request = { ...range, start_revision: from, progress_notify: true }
-    const control: WatchControl = { askProgress: null }
-    const timer = setInterval(() => void this.#look(control), ASK_MS)
-    try {
-      for await (const response of connection.watch(request, control)) {
-        this.#checkCluster(response.header)
-        if (response.canceled && response.compact_revision > 0) return
-        if (response.canceled) throw new Error(reasonOf(response))
-        for (const events of byRevision(response.events)) {
-          const copied = events.filter(({ kv }) => isCopied(this.#plan.target(kv!.key)))
-          await this.#write(
-            copied.map(event => opOf(event, this.#plan)),
-            events[0]!.kv!.mod_revision,
-          )
-          this.#reached(events[0]!.kv!.mod_revision)
-        }
-        if (response.events.length === 0) {
-          const isProof = isOrdered || isPeriodicProgress(response)
-          await this.#passed(isProof ? (response.header?.revision ?? 0) : this.#position.revision!)
-        }
-        await this.#compare()
+    for await (const response of connection.watch(request, control)) {
+      this.#checkCluster(response.header)
+      if (response.canceled && response.compact_revision > 0) return
+      if (response.canceled) throw new Error(reasonOf(response))
+      for (const events of byRevision(response.events)) {
+        const copied = events.filter(({ kv }) => isCopied(this.#plan.target(kv!.key)))
+        await this.#write(
+          copied.map(event => opOf(event, this.#plan)),
+          events[0]!.kv!.mod_revision,
+        )
+        this.#reached(events[0]!.kv!.mod_revision)
       }
-    } finally {
-      clearInterval(timer)
+      if (response.events.length === 0) {
+        const isProof = isOrdered || isPeriodicProgress(response)
+        await this.#passed(isProof ? (response.header?.revision ?? 0) : this.#position.revision!)
+      }
+      await this.#compare()
     }
     throw new Error('the source has ended the watch')
   }
 
-  /** Never rejects: while the source does not answer, the lag grows. */
+  /** Rejects only if the source is behind the position, where a watch would silently wait. While it does not answer, the lag grows. */
   async #look(control: WatchControl): Promise<void> {
     const { connection, range } = this.#source
-    const at = this.#told.now()
+    const [at, copied] = [this.#told.now(), this.#position.revision!]
     try {
       const { header } = await connection.call('etcdserverpb.KV/Range', { key: range.key, count_only: true })
+      if (header!.revision < copied) await this.#sourceHas(copied)
       this.#lag.saw({ revision: header!.revision, at })
       control.askProgress?.()
-    } catch {
+    } catch (error) {
       // The watch tells if the source is gone for good.
+      if (error instanceof OtherSourceError) throw error
     }
   }
 
@@ -251,9 +260,11 @@ export class LastingMirror {
   }
 }
 
+class OtherSourceError extends Error {}
+
 /** The destination may be the only one that still has the newer keys, so the user decides. */
 const otherSource = (reason: string): Error =>
-  new Error(`${reason}. To overwrite the destination with it, use a new --name and --replace.`)
+  new OtherSourceError(`${reason}. To overwrite the destination with it, use a new --name and --replace.`)
 
 const sourceIsBehind = (revision: number): Error =>
   otherSource(
