@@ -53,7 +53,9 @@ const retention = (help: string): Flag<number | null> => ({
 const TAKE_FLAGS = {
   ...SPREAD_FLAGS,
   full: toggle('Take a full backup, even if an incremental one would do.'),
-  keep: retention('Afterwards, delete files that are not needed to go back this far, such as 30d.'),
+  keep: retention(
+    'Delete files that are not needed to go back this far, such as 30d: afterwards, or first if the disk is full.',
+  ),
   ...KEY_FLAG,
 } as const
 

@@ -34,7 +34,8 @@ const lock = defineClientCommand<typeof LOCK_FLAGS, LockPlan>({
   summary: 'Waits for a lock, and holds it while a command runs, or until you stop it.',
   details:
     'The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Put -- before a command with flags. SIGTERM\n' +
-    'and SIGHUP are passed on to the command, and the lock is held until it ends.\n' +
+    'and SIGHUP are passed on to the command, and the lock is held until it ends. SIGINT is ignored, because\n' +
+    'Ctrl-C reaches the command directly.\n' +
     'Without a command, the key of the lock is printed as soon as the lock is held.',
   flags: LOCK_FLAGS,
   rest: { least: 1, most: Infinity, areBytes: true },
