@@ -69,10 +69,15 @@ export class Transfers {
 
   /** Its client has gone, and may come back. */
   leave(transfer: Transfer): void {
-    if (!this.#owns(transfer)) return
+    if (!this.owns(transfer)) return
     const timer = setTimeout(() => void this.#drop(transfer), KEPT_MS)
     timer.unref()
     this.#left.set(transfer.id, { transfer, timer })
+  }
+
+  /** False once its file is closed, or was resumed on another stream. */
+  owns(transfer: Transfer): boolean {
+    return this.#open.get(transfer.id)?.owner === transfer
   }
 
   close(): void {
@@ -84,11 +89,11 @@ export class Transfers {
       wholeBytes: made.bytes + HASH_BYTES,
       ...made,
       read: async (offset, length) => {
-        if (!this.#owns(owner)) throw new Error('the file was closed, or resumed on another stream')
+        if (!this.owns(owner)) throw new Error('the file was closed, or resumed on another stream')
         return made.read(offset, length)
       },
       close: async () => {
-        if (!this.#owns(owner)) return
+        if (!this.owns(owner)) return
         this.#open.delete(id)
         await made.close()
       },
@@ -96,10 +101,6 @@ export class Transfers {
     const owner: Transfer = { id, file }
     this.#open.set(id, { made, owner })
     return owner
-  }
-
-  #owns(transfer: Transfer): boolean {
-    return this.#open.get(transfer.id)?.owner === transfer
   }
 
   async #drop(transfer: Transfer): Promise<void> {

@@ -52,6 +52,9 @@ async function fetching(
     // Ending the stream aborts the signal, too.
     isSent = !signal.aborted
     if (isSent) out.end()
+  } catch (error) {
+    if (edge.transfers.owns(transfer)) throw error
+    out.end(refuse('canceled').error)
   } finally {
     if (signal.aborted && !isSent) edge.transfers.leave(transfer)
     else await transfer.file.close()
