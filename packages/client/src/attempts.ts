@@ -8,7 +8,7 @@ import { retryOf, timeoutOf, type Settings } from './options.js'
 
 /** How much time one call has left, and whether it may be tried again. */
 export class Attempts {
-  /** A call gets a fresh token only once. */
+  /** A call gets another token after that only if users or roles have changed again, and after a pause. */
   hasRenewedToken = false
   readonly #settings: Settings
   readonly #retry: RetryPolicy
@@ -53,7 +53,7 @@ export class Attempts {
     const failures = ++this.#failures
     if (error.code === 'ERR_KV_DEADLINE_EXCEEDED') this.#timeouts++
     const isAboutToken = error.cause instanceof TokenRefused
-    const isAtOnce = isAboutToken || error.cause instanceof AskedLearner
+    const isAtOnce = (isAboutToken && !this.hasRenewedToken) || error.cause instanceof AskedLearner
     const pause = isAtOnce ? 0 : backoffMs(this.#retry, failures, clock.random())
     if (failures >= this.#retry.attemptsMax || clock.now() + pause >= this.#deadline) throw error
     this.hasRenewedToken ||= isAboutToken

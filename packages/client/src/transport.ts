@@ -22,14 +22,19 @@ import { send, type Attempt } from './send.js'
 import { SendWindow } from './sendWindow.js'
 import { invitesProgress } from './watchStreams/progress.js'
 
+/** Every change of users or roles outdates all JSON Web Tokens, so this can happen to a fresh one, too. */
+const TOKEN_OUTDATED: ReadonlySet<string> = new Set([
+  ERRORS.authRevisionOld.text,
+  'auth: revision in header is old',
+])
+
 /** A server refuses the token, not the request: worth one more attempt with a fresh token. */
 const TOKEN_REFUSED: ReadonlySet<string> = new Set([
   'etcdserver: invalid auth token',
-  'etcdserver: revision of auth store is old',
+  ...TOKEN_OUTDATED,
   'etcdserver: user name is empty',
-  // Some of etcd's maintenance calls report the same three in its internal words.
+  // Some of etcd's maintenance calls report the same in its internal words.
   'auth: invalid auth token',
-  'auth: revision in header is old',
   'auth: user name is empty',
 ])
 
@@ -46,7 +51,9 @@ const DOWNLOADS: ReadonlySet<string> = new Set([
   '/kvorum.v1.Past/Fetch',
 ])
 
-const refusesToken = (details: string): boolean => TOKEN_REFUSED.has(details)
+/** A call without a token may have been judged by the name in its certificate, if authentication was off at the last login. */
+const refusesToken = (details: string, headers: Headers): boolean =>
+  TOKEN_REFUSED.has(details) || (details === ERRORS.permissionDenied.text && tokenIn(headers) === '')
 
 /** The client has ended the stream itself, which says nothing about the server. */
 const isOwnCancel = ({ details }: ServiceError): boolean => details === 'Cancelled on client'
@@ -167,7 +174,7 @@ export class Transport {
           )
         } catch (error) {
           if (!isServiceError(error)) throw error
-          if (isRetry || !refusesToken(error.details) || !this.#session.renew(headers))
+          if (isRetry || !refusesToken(error.details, headers) || !this.#session.renew(headers))
             throw classify(error, kind)
         }
       }
@@ -224,7 +231,7 @@ export class Transport {
         isOwnCancel(error)
           ? classify(error, 'read')
           : (this.#failed(error, 'read', { endpoint, headers, wasLearner }, false) as KvorumError),
-      renewed: reason => refusesToken(detailsIn(reason)) && this.#session.renew(headers),
+      renewed: reason => refusesToken(detailsIn(reason), headers) && this.#session.renew(headers),
       avoidServer: () => {
         if (this.#endpoints.isOne) return false
         endpoint.avoid()
@@ -244,7 +251,8 @@ export class Transport {
     if (!isServiceError(error)) return error
     const failure = classify(error, kind)
     if (failure.retryable || (failure.indeterminate && failure.code !== 'ERR_KV_NO_SPACE')) endpoint.avoid()
-    if (refusesToken(error.details) && !renewed && this.#session.renew(headers))
+    const mayRenew = !renewed || TOKEN_OUTDATED.has(error.details)
+    if (refusesToken(error.details, headers) && mayRenew && this.#session.renew(headers))
       return atOnce(failure, new TokenRefused())
     if (failure.code !== 'ERR_KV_LEARNER') return failure
     endpoint.standing.isLearner = true

@@ -337,6 +337,41 @@ t.test('a token is fetched once, goes with every call, and is renewed when refus
   t.match(await failure(stale.put('k', 'v')), { code: 'ERR_KV_AUTH_TOKEN_INVALID', indeterminate: false })
 })
 
+t.test('a call outlasts several changes of users, each of which outdates its token', async t => {
+  const server = await FakeServer.start(t)
+  let serial = 0
+  server.unary('etcdserverpb.Auth/Authenticate', () => ({ header, token: `token${++serial}` }))
+  server.unary(PUT, (_, metadata) =>
+    metadata.get('token')[0] === 'token4'
+      ? { header }
+      : { code: status.INVALID_ARGUMENT, details: ERRORS.authRevisionOld.text },
+  )
+  const db = await clientOf(t, [server], { auth: { username: 'root', password: 'secret' } })
+  await db.put('k', 'v')
+  t.equal(server.count(PUT), 4)
+})
+
+t.test('a client that was let in without a token logs in when its certificate is not enough', async t => {
+  const server = await FakeServer.start(t)
+  let isOn = false
+  server.unary('etcdserverpb.Auth/Authenticate', () =>
+    isOn
+      ? { header, token: 'token' }
+      : { code: status.FAILED_PRECONDITION, details: ERRORS.authNotEnabled.text },
+  )
+  server.unary(PUT, ({ key }, metadata) =>
+    !isOn || (metadata.get('token')[0] === 'token' && key.length === 1)
+      ? { header }
+      : { code: status.PERMISSION_DENIED, details: ERRORS.permissionDenied.text },
+  )
+  const db = await clientOf(t, [server], { auth: { username: 'app', password: 'secret' } })
+  await db.put('k', 'v')
+  isOn = true
+  await db.put('k', 'v')
+  await t.rejects(db.put('forbidden', 'v'), { code: 'ERR_KV_PERMISSION_DENIED' })
+  t.equal(server.count(PUT), 4, 'a user who has logged in is refused only once')
+})
+
 t.test('signals, limits and closing end what is pending', async t => {
   const server = await FakeServer.start(t)
   server.unary(RANGE, () => 'silence')
