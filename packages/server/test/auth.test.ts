@@ -5,8 +5,9 @@ import { join } from 'node:path'
 import { Metadata } from '@grpc/grpc-js'
 import t from 'tap'
 import { createClusterNode, createLogger, SILENT, startServer } from '@kvorum/server'
-import { LIMITS } from '@kvorum/model'
+import { LIMITS, pointRange, type WatchCreate, type WatchResponse } from '@kvorum/model'
 import { AuthService } from '#src/auth/authService.js'
+import { GuardedWatch } from '#src/auth/guardedWatch.js'
 import { LoginBackoff } from '#src/auth/loginBackoff.js'
 import { closeEdge, createEdge, edgeLimits } from '#src/edge/edge.js'
 import { authenticate } from '#src/rpc/auth.js'
@@ -108,8 +109,9 @@ t.test('Authenticate: one answer for whoever may not', t =>
 t.test('wrong passwords: the wait doubles, for one name from one address', async t => {
   let now = 0
   const logins = new LoginBackoff(() => now)
+  let guesses = 0
   const fail = (count: number): void => {
-    for (let i = 0; i < count; i++) logins.failed('alice', 'here')
+    for (let i = 0; i < count; i++) logins.failed('alice', 'here', `guess ${guesses++}`)
   }
   fail(4)
   t.equal(logins.waitMs('alice', 'here'), 0, 'everybody mistypes')
@@ -130,7 +132,7 @@ t.test('wrong passwords: the wait doubles, for one name from one address', async
   fail(1)
   logins.succeeded('alice', 'here')
   t.equal(logins.waitMs('alice', 'here'), 0)
-  for (let i = 0; i < 2 * LIMITS.loginFailuresMax; i++) logins.failed(`${'x'.repeat(1000)}${i}`, 'here')
+  for (let i = 0; i < 2 * LIMITS.loginFailuresMax; i++) logins.failed(`${'x'.repeat(1000)}${i}`, 'here', '')
   t.equal(logins.size, LIMITS.loginFailuresMax)
 })
 
@@ -150,7 +152,7 @@ t.test('wrong passwords at the server: known and unknown users alike, and nobody
     }
     const wrong = ['authFailed', 'authFailed', 'authFailed', 'authFailed', 'authFailed', 'tooManyRequests']
     for (const name of ['reader', 'nobody']) {
-      for (const expected of wrong) t.equal(await login(name, 'wrong'), expected, name)
+      for (const [at, expected] of wrong.entries()) t.equal(await login(name, `wrong ${at}`), expected, name)
     }
     t.equal(await login('reader', PASSWORD), 'tooManyRequests')
     t.equal(await login('writer', PASSWORD), 'ok')
@@ -324,6 +326,29 @@ t.test('CVE-2018-16886: the name in a certificate counts on its own connection, 
     t.match(await decide('nonsense', 'root'), { ok: false, error: { code: 'authTokenInvalid' } })
   })
 })
+
+t.test('a new password does not end the watch of a user who is named by a certificate', t =>
+  withServer(t, async (_caller, server) => {
+    await withUsers(server)
+    const { node } = server
+    const auth = new AuthService(new SimpleTokens(1000), { ...LIMITS_OF_ONE, watchersPerUserMax: 2 })
+    const got: WatchResponse[] = []
+    const stream = new GuardedWatch(node, auth, { token: '', certificateName: 'reader' }, each =>
+      got.push(each),
+    )
+    t.teardown(() => stream.close())
+    const create = { watchId: 0, range: pointRange(bytes('r/1')), startRevision: 0 } as WatchCreate
+    stream.send({ kind: 'create', create })
+    await until(() => got.length === 1, 'created')
+    node.meta.auth = after(
+      node.meta.auth,
+      { kind: 'userChangePassword', name: 'reader', password: bytes('new') },
+      { kind: 'userRevokeRole', name: 'reader', role: 'r' },
+    )
+    await until(() => got.length === 2, 'canceled')
+    t.match(got[1], { kind: 'canceled', reason: DENIED }, 'only the lost role counts')
+  }),
+)
 
 t.test('a token lives on while it is used', t =>
   withServer(t, async (caller, server) => {

@@ -70,6 +70,41 @@ t.test('an election is observed for longer than a token lives', t =>
   }),
 )
 
+t.test('a lease is renewed for longer than a token lives, until the password changes', t =>
+  withServer(t, async (caller, server) => {
+    await withUsers(server)
+    const stream = caller.open('etcdserverpb.Lease/LeaseKeepAlive', await login(caller, 'writer'))
+    for (const count of [1, 2]) {
+      stream.send({ ID: 1n })
+      await until(() => stream.got.length === count || stream.ended() !== null, 'a renewal')
+      expireTokens(server.node, 'writer')
+    }
+    t.equal(stream.ended(), null)
+    const { meta } = server.node
+    meta.auth = after(meta.auth, { kind: 'userChangePassword', name: 'writer', password: bytes('new') })
+    stream.send({ ID: 1n })
+    await until(() => stream.ended() !== null, 'the end')
+    t.equal(stream.got.length, 2)
+  }),
+)
+
+t.test('with JSON Web Tokens, a candidate whose password changes leaves the queue', t =>
+  withServer(
+    t,
+    async (caller, server) => {
+      await withUsers(server)
+      await caller.call(CAMPAIGN, { name, lease: 1n }, await login(caller, 'root'))
+      const second = caller.begin(CAMPAIGN, { name, lease: 2n }, await login(caller, 'writer'))
+      await waiting(server.node)
+      const { meta } = server.node
+      meta.auth = after(meta.auth, { kind: 'userChangePassword', name: 'writer', password: bytes('new') })
+      await t.rejects(second.answer, /revision of auth store is old/)
+      t.notOk(server.node.has('w/name/2'))
+    },
+    [`--auth-token=jwt,priv-key=${t.testdir({ secret: 's'.repeat(40) })}/secret,sign-method=HS256`],
+  ),
+)
+
 t.test('a new password ends the wait for a lock', t =>
   withServer(t, async (caller, server) => {
     const { second } = await contended(caller, server)

@@ -114,6 +114,23 @@ t.test('of many guesses at once only a few are checked, even against a remembere
   }),
 )
 
+t.test('a client that repeats an outdated password does not lock out others at its address', t =>
+  withMember(t, async ({ node, auth, logIn, hashes }) => {
+    const results = await many(50, () => logIn('reader', 'outdated'))
+    t.same(new Set(results), new Set(['authFailed']))
+    t.equal(hashes(), LIMITS.passwordHashesMax)
+    t.equal(auth.logins.waitMs('reader', META.host), 0)
+    const hashed = await auth.passwords.hash('outdated')
+    if (!hashed.ok) throw new Error(hashed.error.code)
+    node.meta.auth = after(node.meta.auth, {
+      kind: 'userChangePassword',
+      name: 'reader',
+      password: hashed.value,
+    })
+    t.match(await logIn('reader', 'outdated'), TOKEN, 'it works as soon as it is the right one')
+  }),
+)
+
 t.test('a login whose client has gone costs no hash', t =>
   withMember(t, async ({ auth, logIn, hashes }) => {
     const release = block(auth.loginQueue)

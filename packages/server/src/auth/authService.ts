@@ -2,6 +2,7 @@ import type { Authority, AuthState, AuthUser, KvNode, Result } from '@kvorum/mod
 import { ok, refuse } from '@kvorum/model'
 import { decide, rightsOf, type Requirement, type Rights } from '@kvorum/placement'
 import type { CallMeta } from '../rpc/handler.js'
+import { ChangeQueue } from './changeQueue.js'
 import { LoginBackoff } from './loginBackoff.js'
 import { LoginQueue } from './loginQueue.js'
 import { Passwords } from './passwords.js'
@@ -13,6 +14,12 @@ export interface Caller extends Pick<CallMeta, 'token' | 'certificateName'> {
   /** Whom the token named when the call began. A call may outlast its token, but not its user's password. */
   readonly admitted?: AuthUser
 }
+
+/** The caller of a call that has been allowed with these rights. */
+export const admit = (caller: Caller, rights: Rights | null): Caller =>
+  caller.admitted !== undefined || rights === null
+    ? caller
+    : { token: caller.token, certificateName: caller.certificateName, admitted: rights.user }
 
 /** What a decision was made by. Authority is absent while authentication is off. */
 export interface Decision {
@@ -38,13 +45,15 @@ export class AuthService {
   readonly passwords = new Passwords()
   readonly logins: LoginBackoff
   readonly loginQueue: LoginQueue
+  readonly changes: ChangeQueue
   /** Unary requests under way, grants of leases among them, and open watches, of each user. */
   readonly requests: UserShares
   readonly grants: UserShares
   readonly watchers: UserShares
   /** Calls of Lock and Campaign. Among `requests` they could keep out the Unlock that they wait for. */
   readonly waits: UserShares
-  readonly #barrierMs: number
+  readonly #timeoutMs: number
+  readonly #now: () => number
   /** Of the fence in force; what roles add up to is worked out once for each user. */
   #rights: { readonly fence: number; readonly byName: Map<string, Rights | null> } = {
     fence: 0,
@@ -55,11 +64,13 @@ export class AuthService {
   #timer: NodeJS.Timeout | null = null
 
   /** `now`: milliseconds of a clock that does not jump. */
-  constructor(tokens: Tokens, limits: AuthLimits, now?: () => number) {
+  constructor(tokens: Tokens, limits: AuthLimits, now: () => number = () => performance.now()) {
     this.tokens = tokens
     this.logins = new LoginBackoff(now)
     this.loginQueue = new LoginQueue(now)
-    this.#barrierMs = limits.requestTimeoutMs
+    this.changes = new ChangeQueue(limits.requestTimeoutMs, now)
+    this.#timeoutMs = limits.requestTimeoutMs
+    this.#now = now
     this.requests = new UserShares(limits.requestsPerUserMax)
     this.waits = new UserShares(limits.requestsPerUserMax)
     this.grants = new UserShares(limits.grantsPerUserMax)
@@ -85,7 +96,13 @@ export class AuthService {
 
   /** A change that was acknowledged anywhere is known here afterwards. */
   refresh(node: KvNode): Promise<Result<unknown>> {
-    return node.request({ kind: 'barrier' }, { timeoutMs: this.#barrierMs })
+    return node.request({ kind: 'barrier' }, { timeoutMs: this.#timeoutMs })
+  }
+
+  /** Returns a function that says whether the time of a request has passed since this call. */
+  startTimeout(): () => boolean {
+    const deadline = this.#now() + this.#timeoutMs
+    return () => this.#now() > deadline
   }
 
   async decide(node: KvNode, caller: Caller, requirement: Requirement): Promise<Result<Decision>> {

@@ -9,16 +9,13 @@ import type {
   WatchStream,
 } from '@kvorum/model'
 import { decide, type Requirement } from '@kvorum/placement'
-import type { AuthService, Caller, Decision } from './authService.js'
+import { admit, type AuthService, type Caller, type Decision } from './authService.js'
 import { GuardedWatch } from './guardedWatch.js'
 import { nodeThrough } from './nodeThrough.js'
 
-/** Changes of users and roles that one request may meet on its way before it is given up. */
-const ATTEMPTS = 5
-
 /**
  * The node as one caller sees it. Every request carries by what it was allowed; where that was overtaken by a
- * change of users or roles, it is decided again, by the new ones.
+ * change of users or roles, it is decided again by the new ones, until the request timeout.
  */
 export function guardedNode(
   node: KvNode,
@@ -28,17 +25,18 @@ export function guardedNode(
 ): KvNode {
   let caller = sender
   const request = async (asked: ClientRequest, options?: RequestOptions): Promise<ClientResult> => {
-    for (let attempt = 1; ; attempt++) {
+    let isLate: (() => boolean) | null = null
+    for (;;) {
       const decision = await auth.decide(node, caller, requirement())
       if (!decision.ok) return decision
       const { authority, rights } = decision.value
-      if (caller.admitted === undefined && rights !== null)
-        caller = { token: sender.token, certificateName: sender.certificateName, admitted: rights.user }
+      caller = admit(caller, rights)
       const result = await node.request(authority === undefined ? asked : { ...asked, authority }, options)
       if (result.ok) return mayBeTold(asked, result, decision.value)
       // One that may have had its effect is not sent again.
       if (result.error.code !== 'authOutdated' || result.error.outcome !== 'notApplied') return result
-      if (attempt === ATTEMPTS) return refuse('authRevisionOld')
+      isLate ??= auth.startTimeout()
+      if (isLate()) return refuse('authRevisionOld')
       const fresh = await auth.refresh(node)
       if (!fresh.ok) return fresh
     }

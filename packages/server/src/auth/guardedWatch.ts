@@ -163,7 +163,9 @@ export class GuardedWatch implements WatchStream {
     // It has changed once more: the next look decides.
     if (state === null || state.fence !== fence) return null
     const rights = this.#auth.rights(state, user)
-    if (rights !== null && watching.user !== null && rights.user.credentialRevision !== watching.credential)
+    // A certificate does not depend on the password.
+    const hasLoggedIn = watching.user !== null && this.#caller.token !== ''
+    if (rights !== null && hasLoggedIn && rights.user.credentialRevision !== watching.credential)
       return refuse('authTokenInvalid').error
     return decide(rights, watching.requirement)
   }

@@ -11,6 +11,8 @@ const FORGET_MS = 600_000
 interface Failures {
   readonly count: number
   readonly at: number
+  /** A hash of the last wrong password, and of the one that it was compared with. */
+  readonly guess: string
 }
 
 /**
@@ -41,15 +43,21 @@ export class LoginBackoff {
     return Math.max(0, failures.at + Math.min(LONGEST_WAIT_MS, doubled) - this.#now())
   }
 
-  failed(name: string, host: string): void {
+  /** A repeat reveals nothing new, so it does not count: a client with an outdated password would lock out others at its address. */
+  isRepeat(name: string, host: string, guess: string): boolean {
+    return this.#known(keyOf(name, host))?.guess === guess
+  }
+
+  failed(name: string, host: string, guess: string): void {
     const key = keyOf(name, host)
     const before = this.#known(key)
+    if (before?.guess === guess) return
     this.#failures.delete(key)
     for (const oldest of this.#failures.keys()) {
       if (this.#failures.size < LIMITS.loginFailuresMax) break
       this.#failures.delete(oldest)
     }
-    this.#failures.set(key, { count: (before?.count ?? 0) + 1, at: this.#now() })
+    this.#failures.set(key, { count: (before?.count ?? 0) + 1, at: this.#now(), guess })
   }
 
   succeeded(name: string, host: string): void {

@@ -51,11 +51,16 @@ export class Passwords {
   async verify(password: string, stored: Uint8Array): Promise<Result<boolean>> {
     // Refusing only the wrong ones would give the right one away.
     if (this.#waiting.length >= LIMITS.passwordQueueMax) return refuse('tooManyRequests')
-    const quick = createHmac('sha256', this.#secret).update(stored).update(password).digest()
+    const quick = this.quickHash(password, stored)
     if (timingSafeEqual(quick, this.#matched.get(stored) ?? NO_HASH)) return ok(true)
     const right = await this.#verifySlowly(password, stored)
     if (right.ok && right.value) this.#matched.set(stored, quick)
     return right
+  }
+
+  /** Stands for the pair in this process, without keeping the password. */
+  quickHash(password: string, stored: Uint8Array): Buffer {
+    return createHmac('sha256', this.#secret).update(stored).update(password).digest()
   }
 
   async #verifySlowly(password: string, stored: Uint8Array): Promise<Result<boolean>> {

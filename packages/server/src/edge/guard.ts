@@ -1,5 +1,6 @@
 import { LIMITS, refuse, type Result } from '@kvorum/model'
 import type { Requirement } from '@kvorum/placement'
+import { admit, type Caller } from '../auth/authService.js'
 import { guardedNode } from '../auth/guardedNode.js'
 import { requirementFor } from '../auth/requirements.js'
 import type { UserShares } from '../auth/userShares.js'
@@ -27,7 +28,7 @@ export async function handleGuarded(
   const requirement = requirementFor(rpc.name, message)
   const decision = await edge.auth.decide(edge.node, call.meta, requirement)
   if (!decision.ok) return decision
-  const node = guardedNode(edge.node, edge.auth, call.meta, () => requirement)
+  const node = guardedNode(edge.node, edge.auth, admit(call.meta, decision.value.rights), () => requirement)
   const user = decision.value.rights?.user.name
   if (user === undefined) return rpc.handle({ ...edge, node }, message, call)
   if (edge.rates?.take(user, requirement) === false) return refuse('tooManyRequests')
@@ -85,6 +86,7 @@ export function openGuarded(
   const flows = sharedFlow(out)
   const inner = rpc.open({ ...edge, node }, { ...out, flow: flows.handler }, carry)
   let queue: Promise<void> = Promise.resolve()
+  let caller: Caller = meta
   let queued = 0
   let over = false
   /** After what came before it. */
@@ -107,10 +109,11 @@ export function openGuarded(
         return
       }
       later(async () => {
-        const decision = await edge.auth.decide(edge.node, meta, needed)
+        const decision = await edge.auth.decide(edge.node, caller, needed)
         if (over) return
-        if (decision.ok) pass(message, needed)
-        else out.end(decision.error)
+        if (!decision.ok) return out.end(decision.error)
+        caller = admit(caller, decision.value.rights)
+        pass(message, needed)
       })
     },
     halfClosed: () => {

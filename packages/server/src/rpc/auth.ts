@@ -1,4 +1,12 @@
-import { EMPTY, ok, refuse, type AuthState, type PermissionType, type Result } from '@kvorum/model'
+import {
+  EMPTY,
+  ok,
+  refuse,
+  type AuthState,
+  type ClientResult,
+  type PermissionType,
+  type Result,
+} from '@kvorum/model'
 import { encodeMetaCommand, ROOT, type AuthCommand } from '@kvorum/placement'
 import { pb, type Init, type RpcName } from '@kvorum/protocol'
 import { bcryptText } from '../auth/bcryptHash.js'
@@ -22,7 +30,8 @@ async function freshState(edge: Edge, call: Call): Promise<Result<AuthState>> {
 
 async function change(edge: Edge, command: AuthCommand, call: Call): Promise<Result<{ header: Header }>> {
   const request = { kind: 'meta' as const, command: encodeMetaCommand({ kind: 'auth', command }) }
-  const changed = await edge.node.request(request, requestOptions(edge, call))
+  const send = (): Promise<ClientResult> => edge.node.request(request, requestOptions(edge, call))
+  const changed = await (edge.node.auth()?.enabled === true ? edge.auth.changes.run(send) : send())
   return changed.ok ? ok({ header: headerNow(edge) }) : changed
 }
 
@@ -97,10 +106,13 @@ async function logIn(
   if (!state.enabled) return refuse('authNotEnabled')
   if (auth.logins.waitMs(name, host) > 0) return refuse('tooManyRequests')
   const user = state.users.get(name)
-  const right = await auth.passwords.verify(password, user?.password ?? EMPTY)
+  const stored = user?.password ?? EMPTY
+  const guess = auth.passwords.quickHash(password, stored).toString('base64')
+  if (auth.logins.isRepeat(name, host, guess)) return refuse('authFailed')
+  const right = await auth.passwords.verify(password, stored)
   if (!right.ok) return right
   if (!right.value || user === undefined) {
-    auth.logins.failed(name, host)
+    auth.logins.failed(name, host, guess)
     return refuse('authFailed')
   }
   auth.logins.succeeded(name, host)

@@ -21,6 +21,7 @@ const TXN = 'etcdserverpb.KV/Txn'
 const LOCKED_OUT: ReadonlySet<ErrorCode> = new Set([
   'permissionDenied',
   'authTokenInvalid',
+  'authRevisionOld',
   'userNameEmpty',
   'authOutdated',
 ])
