@@ -54,6 +54,20 @@ t.test('the log is kept for a member while it receives a snapshot, and purged af
   t.ok(leading!.raft!.base.index > leading!.machine.applied - 50, 'the log is short again')
 })
 
+t.test('a leader with a slow store sends smaller chunks, so that the member does not start over', async t => {
+  const cluster = new MiniCluster({ limits: { ...SHORT_LOG, snapshotPageRowsMax: 1 } })
+  const first = leader(cluster)
+  const member = cluster.nodes.find(node => node !== first)!
+  leaveBehind(cluster, member, ['a', 'b', 'c'])
+  for (const node of cluster.nodes) if (node !== member) node.storeDelay = 200
+  member.restart()
+  const restartedAt = cluster.now
+  cluster.until(() => timesSaid(member, 'Snapshot installed') === 1, 120_000)
+  t.ok(cluster.now - restartedAt > 10_000, 'reading took longer than a member waits for one chunk')
+  t.equal(timesSaid(member, 'Installing a snapshot'), 1)
+  t.match(pairs(cluster.ask(member, get(pointRange(utf8('c')), true))), ['c=39@'])
+})
+
 t.test('many shards are filled a few at a time', async t => {
   const keys = 'abcdefghijkl'.split('')
   const ranges = keys.map((key, at): KeyRange => ({

@@ -64,6 +64,9 @@ interface Source {
 /** A follower that does not pull for this long is given up; raft offers again. */
 const IDLE_MS = 10_000
 
+/** A chunk is sent as it is after this long. A follower that hears nothing for ten seconds starts over, and would do so for ever. */
+const READ_MS = 500
+
 export function beginStream(turn: Turn, group: Group, replica: ReplicaId): void {
   const node = nodeOfReplica(group, replica)
   if (node === null) return
@@ -223,12 +226,17 @@ const META_SCAN: StoreScan = { ...META_ROWS, reverse: false, values: true, rowsM
 
 function readAndSend(turn: Turn, stream: SnapshotStream, source: Source, pull: number): void {
   const { state } = turn
+  const deadline = turn.now + READ_MS
+  let isLate = false
   stream.busy = true
   runTask(turn, {
     group: stream.group.id,
     view: source.view,
     keepsView: true,
-    step: readChunk(source, turn.state.options),
+    step: readChunk(source, turn.state.options, () => isLate),
+    fetched: later => {
+      isLate = later.now > deadline
+    },
     done: (later, rows) => {
       stream.busy = false
       const chunk = source.last === null ? 0 : source.last.chunk + 1
@@ -257,10 +265,11 @@ function sendChunk(turn: Turn, stream: SnapshotStream, source: Source, pull: num
 function* readChunk(
   source: Source,
   { checksum, limits }: Turn['state']['options'],
+  isLate: () => boolean,
 ): Generator<StoreNeed, StoreRow[], StoreAnswer> {
   const rows: StoreRow[] = []
   let bytesMax = limits.snapshotChunkBytes
-  while (!isWalked(source.walk) && bytesMax > 0) {
+  while (!isWalked(source.walk) && bytesMax > 0 && !isLate()) {
     const page = yield* walkOn(source.walk, checksum, { rowsMax: limits.snapshotPageRowsMax, bytesMax })
     for (const row of page.rows) if (source.keeps(row)) rows.push(row)
     bytesMax -= page.cost
