@@ -76,7 +76,11 @@ t.test('deviations are as they are written down', { skip }, async t => {
     ['auth-before-checks', guarded(call('etcdserverpb.KV/Put', {}))],
     [
       'auth-backoff',
-      guarded(...Array.from({ length: 6 }, () => call(`${AUTH}/Authenticate`, { name: 'nobody', password }))),
+      guarded(
+        ...Array.from({ length: 6 }, (_, at) =>
+          call(`${AUTH}/Authenticate`, { name: 'nobody', password: `guess ${at}` }),
+        ),
+      ),
     ],
     [
       'auth-no-password',
