@@ -7,7 +7,9 @@ const id = (member: number): NodeId => BigInt(member) as NodeId
 
 /** As much of a member as the check reads: it has all keys, in a shard with these voters. */
 function holding(member: number, voters: readonly number[]): NodeState {
-  const group = { range: ALL_KEYS, machine: { shard: { range: ALL_KEYS } }, raft: { config: { voters } } }
+  const config = { voters }
+  const raft = { config, configs: [{ index: 0, config }], commit: 0 }
+  const group = { range: ALL_KEYS, machine: { shard: { range: ALL_KEYS } }, raft }
   const options = { self: id(member), name: `n${member}` }
   return { options, dormant: { search: 'done' }, groups: new Map([[1, group]]) } as unknown as NodeState
 }
