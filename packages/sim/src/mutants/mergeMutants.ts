@@ -120,7 +120,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     ],
     profile: 'lastingLoss',
     draw: 14,
-    seeds: [67],
+    seeds: [221],
     test: 'node/dist/test/secondCopy.test.js',
     breaks: 'I68',
   },
