@@ -320,6 +320,8 @@ export const LIMITS = {
   snapshotCreditChunks: 4,
   /** Rows of one page where a shard is sent or deleted. On a busy node every page waits for its turn. */
   snapshotPageRowsMax: 512,
+  /** A follower that gets no chunk for this long gives the snapshot up, and raft asks again. */
+  snapshotSilenceMs: 10_000,
   /** A replica whose rows are found damaged more often than this within the time is not filled again: its disk is broken... */
   repairsMax: 3,
   repairsWithinMs: 24 * 60 * 60 * 1000,

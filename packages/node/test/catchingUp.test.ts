@@ -68,6 +68,25 @@ t.test('a leader with a slow store sends smaller chunks, so that the member does
   t.match(pairs(cluster.ask(member, get(pointRange(utf8('c')), true))), ['c=39@'])
 })
 
+t.test(
+  'a member that restarts in the middle of a snapshot does not wait for the old one to expire',
+  async t => {
+    const cluster = new MiniCluster({
+      limits: { ...SHORT_LOG, snapshotChunkBytes: 100, snapshotPageRowsMax: 1 },
+    })
+    const first = leader(cluster)
+    const member = cluster.nodes.find(node => node !== first)!
+    leaveBehind(cluster, member, ['a', 'b', 'c'])
+    member.restart()
+    cluster.until(() => (member.state.groups.get(FIRST)?.installing?.chunk ?? 0) >= 3)
+    member.kill()
+    member.restart()
+    cluster.run(3_000)
+    t.equal(timesSaid(member, 'Snapshot installed'), 1)
+    t.match(pairs(cluster.ask(member, get(pointRange(utf8('c')), true))), ['c=39@'])
+  },
+)
+
 t.test('many shards are filled a few at a time', async t => {
   const keys = 'abcdefghijkl'.split('')
   const ranges = keys.map((key, at): KeyRange => ({

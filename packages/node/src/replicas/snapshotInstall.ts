@@ -69,9 +69,6 @@ export interface Installing {
 /** A pull without an answer is repeated: the sender may not have known this start of ours when it came. */
 const REPEAT_MS = 1_000
 
-/** No chunk for this long: the attempt is given up and raft asks again. */
-const SILENCE_MS = 10_000
-
 export interface SnapshotOffer {
   readonly from: ReplicaId
   readonly base: LogBase
@@ -238,7 +235,7 @@ function sendPull(turn: Turn, group: Group, installing: Installing): void {
 /** Starting over is costly, so a sender gets much time. Not so one that is unreachable and has a successor. */
 function patienceMs({ peers, options }: NodeState, group: Group, { from }: Installing): Millis {
   const isReplaced = (leaderNode(group) ?? from) !== from && peers.get(from)?.connected !== true
-  return isReplaced ? Math.min(SILENCE_MS, options.electionTimeoutMs) : SILENCE_MS
+  return Math.min(options.limits.snapshotSilenceMs, isReplaced ? options.electionTimeoutMs : Infinity)
 }
 
 /** Raft asks its leader for another snapshot; until then the shard stays half-installed. */

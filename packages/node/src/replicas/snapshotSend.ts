@@ -48,6 +48,8 @@ export interface SnapshotStream {
   /** A pull that waits until the store is not writing. */
   waiting: { readonly pull: number } | null
   busy: boolean
+  /** The follower's newest attempt that was served. Its numbers only grow, also over restarts. */
+  pull: number
   lastPullAt: number
 }
 
@@ -87,6 +89,7 @@ export function beginStream(turn: Turn, group: Group, replica: ReplicaId): void 
     sent: false,
     waiting: null,
     busy: false,
+    pull: 0,
     lastPullAt: turn.now,
   })
   note(turn, 'info', 'Sending a snapshot to a follower that is behind the purged log', {
@@ -106,7 +109,7 @@ export function receivePull(
     candidate =>
       candidate.group === group && candidate.node === from && (streamId === 0 || candidate.id === streamId),
   )
-  const isOld = found !== undefined && streamId === 0 && isOfOtherKeys(found)
+  const isOld = found !== undefined && streamId === 0 && (isOfOtherKeys(found) || isAbandoned(found, pull))
   // Raft orders another one.
   if (isOld) failStream(turn, found)
   const stream = isOld ? undefined : found
@@ -122,6 +125,7 @@ export function receivePull(
     })
     return
   }
+  stream.pull = Math.max(stream.pull, pull)
   stream.lastPullAt = turn.now
   if (stream.busy) return
   if (stream.source === null) {
@@ -137,6 +141,11 @@ function isOfOtherKeys({ source, group, busy }: SnapshotStream): boolean {
   const now = group.range
   if (busy || source === null || now === null) return false
   return !isSameRange(now, source.meta.range ?? ALL_KEYS)
+}
+
+/** The follower has started over, and the stream is too far along to serve it from the start. */
+function isAbandoned(stream: SnapshotStream, pull: number): boolean {
+  return !stream.busy && pull > stream.pull && !fits(stream, 0, 0)
 }
 
 /** A stream is opened once; its first chunk may be asked for again by whoever has not heard its number. */

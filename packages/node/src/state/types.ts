@@ -214,6 +214,7 @@ export interface NodeLimits {
   readonly lostPeerWaitMs: Millis
   /** Infinity: watchers stay with all parts of a shard that was split, as in older releases. */
   readonly regroupAfterMs: Millis
+  readonly snapshotSilenceMs: Millis
   /** Applied entries after which the log's start is purged (etcd: --snapshot-count). */
   readonly snapshotEntries: number
   /** The same in bytes of the log, whichever comes first. */

@@ -382,4 +382,14 @@ export const MUTANTS: readonly Mutant[] = [
     seeds: [1],
     breaks: 'I70',
   },
+  {
+    id: 'M119',
+    title: 'a leader fills a snapshot chunk, however long that takes',
+    file: 'node/dist/replicas/snapshotSend.js',
+    text: ' && !isLate()',
+    replacement: '',
+    profile: 'slowSnapshots',
+    draw: 18,
+    seeds: [13],
+  },
 ]

@@ -65,7 +65,7 @@ export class Nemesis {
       syncMean: 2_000,
       slowSyncChance: 0,
       errorChance: 0,
-      slowScanMax: 0,
+      ...(world.diskFaults.staysSlow !== true && { slowScanMax: 0 }),
     }
     for (const node of nodes) {
       node.disk.setCapacity(Infinity)

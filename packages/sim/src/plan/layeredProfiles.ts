@@ -27,6 +27,7 @@ import {
   withTurnover,
 } from './races.js'
 import { withSharedStreams } from './sharedStreams.js'
+import { withSlowSnapshots } from './slowSnapshots.js'
 import { withTightMemory } from './tightMemory.js'
 import { withFilling } from './filling.js'
 import { withHotShards } from './hotShards.js'
@@ -66,6 +67,7 @@ export const LAYERED_PROFILES = {
   resends: { add: withResends, bases: ['sessions'] },
   expiries: { add: withExpiries, bases: ['shards', 'moves', 'merges'] },
   slowStores: { add: withSlowStores, bases: ['shards', 'moves'] },
+  slowSnapshots: { add: withSlowSnapshots, bases: ['links'] },
   shortLogs: { add: withShortLogs, bases: ['shards', 'moves'] },
   catchUps: { add: withCatchUps, bases: ['shards'] },
   faultless: { add: withoutFaults, bases: ['links'] },

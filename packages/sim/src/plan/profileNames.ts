@@ -32,6 +32,7 @@ export const PROFILE_PURPOSES = {
   resends: 'Drops responses to session writes, and tries to merge their shards before the retry.',
   expiries: 'Expires more leases than one batch can revoke, with their keys in other shards.',
   slowStores: 'Splits, merges and moves shards while a restarted member is still scanning its store.',
+  slowSnapshots: 'Filling a snapshot chunk would take the leader longer than its follower waits.',
   shortLogs: 'Makes the shared size budget purge the logs.',
   catchUps: "A member leads the meta group during a split, while it still waits for the shard's snapshot.",
   faultless:

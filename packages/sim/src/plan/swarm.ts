@@ -138,6 +138,9 @@ export interface TuningOptions {
   readonly overlayBytesMax: number
   readonly flushBytes: number
   readonly snapshotChunkBytes: number
+  /** Absent: `pageRowsMax`. */
+  readonly snapshotPageRowsMax?: number
+  readonly snapshotSilenceMs?: number
   /** Rows that a command may write without being a long one. Of the whole cluster. */
   readonly longCommandRows: number
   /** Groups of a node from which on their heartbeats travel together. */
@@ -278,6 +281,8 @@ export interface DiskFaults {
   readonly sectorChance?: number
   /** A scan of the state store takes up to so much longer, and a batch up to ten times that. Absent: neither does. */
   readonly slowScanMax?: Micros
+  /** Scans are slow after the faults have ended, too. */
+  readonly staysSlow?: boolean
   /** The state store answers no reads for a while, so Raft goes on and nothing more is applied. Absent: it always answers. */
   readonly stall?: Recurring
   /** Pages that may come from the scan cache end early. */

@@ -221,4 +221,10 @@ export const GENERAL_SEEDS: readonly RegressSeed[] = [
     found:
       'after a restart of five members, a shard waited out the turns of two voters whose logs were too short',
   },
+  {
+    seed: 13,
+    profile: 'slowSnapshots',
+    draw: 18,
+    found: 'a follower began a snapshot again and again, because the leader took too long to fill a chunk',
+  },
 ]
