@@ -1,8 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate as settled } from 'node:timers/promises'
 import { Metadata } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
-import type { AuditRecord } from '#src/auth/audit.js'
+import { SILENT } from '@kvorum/server'
+import { subjectOf, type AuditRecord } from '#src/auth/audit.js'
+import { AuditLog } from '#src/auth/auditLog.js'
 import { bytes, withServer, type Caller } from './caller.js'
 import type { FakeNode } from './fakeNode.js'
 import { until } from './harness.js'
@@ -65,4 +68,68 @@ t.test('the user is named whose token is newer than what the member knew', async
     { user: 'writer', code: 'OK' },
     { user: 'writer', rpc: FETCH },
   ])
+})
+
+t.test('transactions that only read are not logged, nor is a list of alarms', async t => {
+  const records = await recordsOf(t, async (caller, writer) => {
+    const key = bytes('w/1')
+    await caller.call('etcdserverpb.KV/Txn', { success: [{ request_range: { key } }] }, writer)
+    await caller.call('etcdserverpb.Maintenance/Alarm', {}, writer)
+    await caller.call('etcdserverpb.KV/Txn', { failure: [{ request_put: { key } }] }, writer)
+  })
+  t.strictSame(
+    records.map(({ keys }) => keys),
+    [[['w/1']]],
+  )
+})
+
+t.test('a range that includes its last key is not logged as one key', async t => {
+  const keysOf = (end: string) =>
+    subjectOf('etcdserverpb.KV/DeleteRange', { key: bytes('job/1'), range_end: bytes(end) }).keys
+  t.strictSame(keysOf('job/9\0'), [['job/1', '0x6a6f622f3900']])
+  t.strictSame(keysOf('job/1\0'), [['job/1']])
+})
+
+t.test('a line says what was done, and to what', async t => {
+  const range = { key: bytes('a'), range_end: bytes('b') }
+  const keys = { key: 'a', range_end: 'b' }
+  for (const [rpc, message, about] of [
+    ['kvorum.v1.Shard/Drain', { node_id: 11n, undo: false }, { node_id: 'b' }],
+    ['kvorum.v1.Shard/Drain', { node_id: 11n, undo: true }, { node_id: 'b', undo: 'true' }],
+    ['etcdserverpb.Maintenance/MoveLeader', { targetID: 11n }, { targetID: 'b' }],
+    [
+      'etcdserverpb.Maintenance/Alarm',
+      { action: 2, alarm: 1, memberID: 11n },
+      { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: 'b' },
+    ],
+    [
+      'etcdserverpb.Cluster/MemberAdd',
+      { peerURLs: ['http://n4:2380'], isLearner: true },
+      { peerURLs: 'http://n4:2380', isLearner: 'true' },
+    ],
+    [
+      'etcdserverpb.Auth/RoleGrantPermission',
+      { name: 'r', perm: { permType: 0, ...range } },
+      { name: 'r', permType: 'READ', ...keys },
+    ],
+    ['etcdserverpb.Auth/RoleRevokePermission', { role: 'r', ...range }, { role: 'r', ...keys }],
+  ] as const)
+    t.strictSame(subjectOf(rpc, message).about, about, rpc)
+})
+
+t.test('all lines that a full disk has cost are counted, also if no call follows', async t => {
+  let isFull = true
+  let written = ''
+  const appendFile = async (text: unknown): Promise<void> => {
+    if (isFull) throw new Error('ENOSPC')
+    written += String(text)
+  }
+  const log = new AuditLog({ appendFile, close: async () => {} }, SILENT)
+  for (let revision = 1; revision <= 5; revision++) {
+    log.write({ time: '', user: '', remote: '', rpc: FETCH, keys: [], about: {}, code: 'OK', revision })
+    await settled()
+  }
+  isFull = false
+  await log.close()
+  t.match(JSON.parse(written), { lost: 5 })
 })

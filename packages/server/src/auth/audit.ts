@@ -1,7 +1,5 @@
-import { open, type FileHandle } from 'node:fs/promises'
-import { LIMITS, type KeyRange } from '@kvorum/model'
-import type { RpcName } from '@kvorum/protocol'
-import type { Logger } from '../logging.js'
+import { isPoint, type KeyRange } from '@kvorum/model'
+import { pb, type RpcName } from '@kvorum/protocol'
 import { requirementFor } from './requirements.js'
 
 /** RPCs that change something, or try to; and those that hand out everything, hashes of passwords too. */
@@ -66,73 +64,65 @@ export interface AuditRecord {
 /** Fields of messages that name what a call is about, and hold nothing else. */
 const NAMES = ['name', 'user', 'role', 'ID', 'lease', 'shard', 'at', 'from_id', 'to_id', 'node_id'] as const
 
+type Fields = Readonly<Record<string, unknown>>
+
+const nameIn = (values: Readonly<Record<string, number>>, value: number): string =>
+  Object.keys(values).find(name => values[name] === value) ?? String(value)
+
+const permission = (perm: pb.Permission | null): Fields =>
+  perm === null ? {} : { ...perm, permType: nameIn(pb.PermissionType, perm.permType) }
+
+/** What tells a call from others of its kind, where the names do not. */
+const DETAILS: Partial<Record<RpcName, (message: never) => Fields>> = {
+  'etcdserverpb.Cluster/MemberAdd': ({ peerURLs, isLearner }: pb.MemberAddRequest) => ({
+    peerURLs: peerURLs.join(','),
+    isLearner,
+  }),
+  'etcdserverpb.Cluster/MemberUpdate': ({ peerURLs }: pb.MemberUpdateRequest) => ({
+    peerURLs: peerURLs.join(','),
+  }),
+  'etcdserverpb.Maintenance/Alarm': ({ action, alarm, memberID }: pb.AlarmRequest) => ({
+    action: nameIn(pb.AlarmRequestAlarmAction, action),
+    alarm: nameIn(pb.AlarmType, alarm),
+    memberID,
+  }),
+  'etcdserverpb.Maintenance/MoveLeader': ({ targetID }: pb.MoveLeaderRequest) => ({ targetID }),
+  'etcdserverpb.Maintenance/Downgrade': ({ action, version }: pb.DowngradeRequest) => ({
+    action: nameIn(pb.DowngradeRequestDowngradeAction, action),
+    version,
+  }),
+  'etcdserverpb.Auth/RoleGrantPermission': ({ perm }: pb.AuthRoleGrantPermissionRequest) => permission(perm),
+  'etcdserverpb.Auth/RoleRevokePermission': ({ key, range_end }: pb.AuthRoleRevokePermissionRequest) => ({
+    key,
+    range_end,
+  }),
+  'kvorum.v1.Shard/Drain': ({ undo }: { readonly undo: boolean }) => ({ undo }),
+}
+
 export function subjectOf(name: RpcName, message: unknown): Pick<AuditRecord, 'keys' | 'about'> {
   const requirement = requirementFor(name, message)
   const keys = requirement.kind === 'keys' ? requirement.writes.map(rangeText) : []
-  const fields = message as Readonly<Record<string, unknown>>
-  const about = NAMES.flatMap(field => {
-    const value = fields[field]
-    if (typeof value === 'bigint' && value !== 0n) return [[field, value.toString(16)] as const]
-    if (typeof value === 'number' && value !== 0) return [[field, String(value)] as const]
-    if (value instanceof Uint8Array && value.length > 0) return [[field, keyText(value)] as const]
-    return typeof value === 'string' && value !== '' ? [[field, value] as const] : []
-  })
-  return { keys, about: Object.fromEntries(about) }
+  const names = NAMES.map(field => [field, (message as Fields)[field]] as const)
+  const details = Object.entries(DETAILS[name]?.(message as never) ?? {})
+  const about = [...names, ...details].map(([field, value]) => [field, textOf(value)] as const)
+  return { keys, about: Object.fromEntries(about.filter(([, text]) => text !== '')) }
+}
+
+/** Empty for a field that is not set. */
+function textOf(value: unknown): string {
+  if (typeof value === 'bigint') return value === 0n ? '' : value.toString(16)
+  if (typeof value === 'number' || typeof value === 'boolean') return value ? String(value) : ''
+  if (value instanceof Uint8Array) return keyText(value)
+  return typeof value === 'string' ? value : ''
 }
 
 function rangeText({ start, end }: KeyRange): string[] {
   if (end === null) return [keyText(start), '\\0']
-  const point = end.length === start.length + 1 && end[start.length] === 0
-  return point ? [keyText(start)] : [keyText(start), keyText(end)]
+  return isPoint({ start, end }) ? [keyText(start)] : [keyText(start), keyText(end)]
 }
 
 /** Printable keys as they are, others in hexadecimal. */
 function keyText(key: Uint8Array): string {
   const text = Buffer.from(key).toString('latin1')
   return /^[\x20-\x7e]*$/.test(text) ? text : `0x${Buffer.from(key).toString('hex')}`
-}
-
-/** One line for each call, written behind its back. What the disk cannot keep up with is counted, and the count written. */
-export class AuditLog {
-  readonly #file: FileHandle
-  readonly #logger: Logger
-  #lines: string[] = []
-  #lost = 0
-  #writing: Promise<void> | null = null
-
-  private constructor(file: FileHandle, logger: Logger) {
-    this.#file = file
-    this.#logger = logger
-  }
-
-  static async open(path: string, logger: Logger): Promise<AuditLog> {
-    return new AuditLog(await open(path, 'a', 0o600), logger)
-  }
-
-  write(record: AuditRecord): void {
-    if (this.#lines.length >= LIMITS.auditQueueMax) this.#lost++
-    else this.#lines.push(JSON.stringify(record))
-    this.#writing ??= this.#drain().finally(() => (this.#writing = null))
-  }
-
-  async #drain(): Promise<void> {
-    while (this.#lines.length > 0) {
-      const lines = this.#lines
-      this.#lines = []
-      if (this.#lost > 0) lines.push(JSON.stringify({ time: new Date().toISOString(), lost: this.#lost }))
-      this.#lost = 0
-      try {
-        await this.#file.appendFile(`${lines.join('\n')}\n`)
-      } catch (error) {
-        this.#lost += lines.length
-        this.#logger.error({ error: String(error) }, 'the audit log cannot be written')
-        return
-      }
-    }
-  }
-
-  async close(): Promise<void> {
-    await this.#writing
-    await this.#file.close()
-  }
 }

@@ -1,7 +1,7 @@
 import type { ServerConfig } from '../config/config.js'
 import type { Logger } from '../logging.js'
 import { StartError } from '../wiring.js'
-import { AuditLog } from './audit.js'
+import { AuditLog } from './auditLog.js'
 import { readKeys } from './jwtKeys.js'
 import { JwtTokens } from './jwtTokens.js'
 import { SimpleTokens } from './simpleTokens.js'

@@ -1,9 +1,10 @@
 import type { Result } from '@kvorum/model'
-import { errorFor } from '@kvorum/protocol'
+import { errorFor, pb, type RpcName } from '@kvorum/protocol'
 import { isAudited, subjectOf } from '../auth/audit.js'
 import type { Call, CallMeta } from '../rpc/handler.js'
 import type { AnyStream, AnyUnary } from '../rpc/registry.js'
 import type { Edge } from './edge.js'
+import { isReadOnly } from './readOnly.js'
 
 /** Writes down who did what, and what came of it. The user is looked up before: the call may end its own token. */
 export async function audited(
@@ -14,7 +15,7 @@ export async function audited(
   handle: () => Promise<Result<unknown>>,
 ): Promise<Result<unknown>> {
   const { audit } = edge
-  if (audit === null || !isAudited(rpc.name)) return handle()
+  if (audit === null || !isAudited(rpc.name) || changesNothing(rpc.name, message)) return handle()
   const before = await userOf(edge, call.meta)
   const result = await handle()
   const user = await userAfter(edge, call.meta, before)
@@ -30,6 +31,11 @@ export async function audited(
   })
   return result
 }
+
+const changesNothing = (name: RpcName, message: unknown): boolean =>
+  name === 'etcdserverpb.Maintenance/Alarm'
+    ? (message as pb.AlarmRequest).action === pb.AlarmRequestAlarmAction.GET
+    : isReadOnly(name, message)
 
 /** The same of a stream, to be called with its code when it is over. Its name is looked up when it begins. */
 export function auditedStream(edge: Edge, rpc: AnyStream, meta: CallMeta): (code: string) => void {
