@@ -76,6 +76,8 @@ t.test('paths without a stream, and origins that may not', async t => {
     ['/nothing', {}, 'refused 404'],
     ['/v3/watch', { origin: 'https://two.example' }, 'refused 403'],
     ['/v3/watch', { origin: 'https://one.example' }, 'open'],
+    ['/v3/watch', { origin: server.url }, 'open'],
+    ['/v3/watch', { origin: 'null' }, 'refused 403'],
     ['/v3/watch', {}, 'open'],
   ]
   for (const [path, headers, expected] of cases) {

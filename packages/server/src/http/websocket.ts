@@ -1,4 +1,4 @@
-import { STATUS_CODES, type IncomingMessage, type Server } from 'node:http'
+import { STATUS_CODES, type IncomingHttpHeaders, type IncomingMessage, type Server } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer, type WebSocket } from 'ws'
 import type { ClientSocket } from '@kvorum/grpc'
@@ -11,6 +11,7 @@ import { REGISTRY, type AnyStream } from '../rpc/registry.js'
 import { bodyBytesMax } from './body.js'
 import { callerOf, metaOf } from './gateway.js'
 import { isHostListed } from './host.js'
+import { isFromElsewhere } from './origin.js'
 import { afterEarlierResponses } from './pipelined.js'
 
 /** Browsers cannot send headers here: the token comes as the protocol after this one, which is the answer. */
@@ -48,7 +49,7 @@ export function addWebSockets(server: Server, edge: Edge, allowed: HttpAllowed):
     const rpc = streams.get(pathOf(request))
     if (rpc === undefined) return refuseUpgrade(socket, 404)
     if (!isHostListed(request, allowed.hostWhitelist)) return refuseUpgrade(socket, 421)
-    if (!isAllowed(request.headers.origin, allowed.corsOrigins)) return refuseUpgrade(socket, 403)
+    if (!isAllowed(request.headers, allowed.corsOrigins)) return refuseUpgrade(socket, 403)
     takeToken(request)
     sockets.handleUpgrade(request, socket, head, client => pump(edge, rpc, open, request, client))
   }
@@ -71,9 +72,9 @@ const hasBody = ({ headers }: IncomingMessage): boolean =>
 const pathOf = (request: IncomingMessage): string =>
   (request.url ?? '/').split('?', 1)[0]!.replace(/^\/v3beta\//, '/v3/')
 
-/** CORS does not bind WebSockets, so that the server itself must look. Programs send no origin. */
-const isAllowed = (origin: string | undefined, origins: readonly string[]): boolean =>
-  origin === undefined || origins.includes('*') || origins.includes(origin)
+/** CORS does not bind WebSockets, so that the server itself must look. Programs send no origin, or the server's own. */
+const isAllowed = (headers: IncomingHttpHeaders, origins: readonly string[]): boolean =>
+  !isFromElsewhere(headers) || origins.includes('*') || origins.includes(headers.origin ?? '')
 
 function takeToken({ headers }: IncomingMessage): void {
   const [scheme, token] = (headers['sec-websocket-protocol'] ?? '').split(',').map(part => part.trim())
