@@ -216,3 +216,25 @@ t.test('an instance for which there was no room is checked when another has gone
   await ask(server, 'DELETE', '/services/web/a')
   await until(() => asked.has('c.invalid'), 'the check of the third')
 })
+
+t.test('an unhealthy instance that registers again is checked at once', async t => {
+  await using server = await running()
+  const instance = { Addr: 'a.invalid:80', Check: { kind: 'tcp', interval: 3_600 } }
+  await put(server, 'a', { ...instance, Health: { state: 'unhealthy', since: 1 } })
+  let checks = 0
+  const parts = {
+    may: () => rejected('no'),
+    resolve: () => Promise.resolve([]),
+    counted: () => void checks++,
+  }
+  const edge = createEdge(server.node, edgeLimits(configOf()), SILENT, 1000, null)
+  const checker = new Checker(edge, parts)
+  t.teardown(() => {
+    checker.close()
+    closeEdge(edge)
+  })
+  await until(() => checks === 1, 'the first check')
+  await put(server, 'a', instance)
+  await until(() => checks > 1, 'the second check')
+  t.equal(checks, 2)
+})

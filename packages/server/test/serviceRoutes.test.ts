@@ -79,6 +79,14 @@ t.test('what the client library has registered is found by its name', async t =>
   t.strictSame(idsOf(await send(server, 'GET', '/billing')), ['b1', 'x1'])
 })
 
+t.test('other keys in the folder of a service do not count as its instances', async t => {
+  await using server = await withHistory()
+  for (let account = 0; account < 1_000; account++)
+    await ask(server, 'PUT', `/billing/accounts/${account}`, '0')
+  await ask(server, 'PUT', '/billing/x1', JSON.stringify({ Op: 0, Addr: address }))
+  t.strictSame(idsOf(await send(server, 'GET', '/billing')), ['x1'])
+})
+
 t.test('a time to live ends without heartbeats', async t => {
   await using server = await withHistory()
   await send(server, 'PUT', '/a/1?ttl=1', { address })

@@ -153,6 +153,16 @@ t.test('of concurrent updates of an instance, the last one wins', async t => {
   })
 })
 
+t.test('an instance that drains and closes leaves its successor with the same id registered', async t => {
+  await simulate(ONE_NODE, async ({ db, connect }) => {
+    const old = await db.register('api', { address: 'a:1' }, { id: 'one' })
+    await connect().register('api', { address: 'a:2' }, { id: 'one' })
+    await old.update({ address: 'a:1', weight: 0 })
+    await old.close()
+    t.match((await db.instances('api').next()).value, [{ address: 'a:2' }])
+  })
+})
+
 t.test('a job whose release fails is given back once the cluster can be reached', async t => {
   await simulate(ONE_NODE, async ({ db, connect, faults }) => {
     const queue = db.queue('mail', { ttl: 30 })

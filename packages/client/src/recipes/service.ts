@@ -102,7 +102,10 @@ export class Registration {
     return this
   }
 
-  /** Replaces the data of the instance. Even if it rejects, the new data is used whenever the instance is registered again. */
+  /**
+   * Replaces the data of the instance. Even if it rejects, the new data is used whenever the instance is registered again.
+   * Writes nothing while a later registration has the same id.
+   */
   async update(instance: Instance): Promise<void> {
     instanceFor(instance, this.#check)
     this.#instance = instance
@@ -159,6 +162,9 @@ export class Registration {
   async #replace(instance: ServiceInstance, lease: Lease): Promise<void> {
     for (let isDone = false; !isDone;) {
       const found = await this.#db.get(this.#key)
+      // An update must not take the key from a successor: closing this registration would then remove it.
+      const isTakenOver = found !== null && found.lease !== 0n && found.lease !== lease.id
+      if (isTakenOver && lease === this.#lease) return
       const value = encodeInstance(
         withHealthOf(instance, found === null ? null : decodeInstance(found.value)),
       )

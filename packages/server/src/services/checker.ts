@@ -147,7 +147,7 @@ export class Checker {
     const known = this.#checked.get(key)
     if (instance?.check === undefined) return this.#drop(key)
     if (kv.value.length > CHECKED_BYTES_MAX) return this.#tellLarge(key)
-    if (known?.isOf(instance) === true) return known.renew(instance, kv.mod)
+    if (known?.isOf(instance, kv.mod) === true) return known.renew(instance, kv.mod)
     this.#drop(key)
     if (this.#schedule.size >= this.#checkedMax) return this.#leaveOut()
     const checked = new Checked(this.#edge, this.#parts, { key: kv.key, instance, mod: kv.mod }, signal)
@@ -208,8 +208,12 @@ class Checked implements Recurring {
     this.#signal = signal
   }
 
-  isOf(instance: ServiceInstance): boolean {
-    return isCheckedAlike(instance, this.#found.instance)
+  /** Not if it has registered again and lost its health: then it is checked at once, and its failures are forgotten. */
+  isOf(instance: ServiceInstance, mod: number): boolean {
+    const known = this.#found
+    const startsAfresh =
+      mod > known.mod && instance.health === undefined && known.instance.health !== undefined
+    return !startsAfresh && isCheckedAlike(instance, known.instance)
   }
 
   renew(instance: ServiceInstance, mod: number): void {

@@ -38,6 +38,8 @@ export interface Seen {
 
 /** Behind the last pages that fit, instances are left out. */
 const INSTANCES_MAX = LIMITS.serviceInstancesMax
+/** A folder may hold other keys too. A lookup stops after this many pages that had some. */
+const MIXED_PAGES_MAX = 16
 
 /** `at`: a revision of the past; 0: now. */
 export async function look(calls: Calls, wish: Wish, at = 0): Promise<Result<Seen>> {
@@ -54,11 +56,8 @@ export async function look(calls: Calls, wish: Wish, at = 0): Promise<Result<See
     }
     revision = found.value.revision
     folders.push(folder)
-    for (const kv of found.value.kvs) {
-      const instance = decodeInstance(kv.value)
-      const id = fromUtf8(kv.key.subarray(utf8(folder).length))
-      if (instance !== null && isWished(instance, wish)) instances.push(shown(id, instance))
-    }
+    for (const { id, instance } of found.value.instances)
+      if (isWished(instance, wish)) instances.push(shown(id, instance))
   }
   if (folders.length === 0) return { ok: false, error: denied ?? refuse('internal').error }
   return ok({ revision, instances, folders })
@@ -87,22 +86,36 @@ export function shown(id: string, instance: ServiceInstance): object {
   }
 }
 
+interface Named {
+  readonly id: string
+  readonly instance: ServiceInstance
+}
+
 interface Found {
   readonly revision: number
-  readonly kvs: readonly KeyValue[]
+  readonly instances: readonly Named[]
 }
 
 async function readAll(calls: Calls, folder: string, at: number): Promise<Result<Found>> {
   const { start, end } = prefixRange(utf8(folder))
-  const kvs: KeyValue[] = []
-  let revision = at
-  for (let from = start; ; from = successor(kvs.at(-1)!.key)) {
-    const message = { ...rangeFields({ start: from, end }), revision, limit: INSTANCES_MAX - kvs.length }
+  const instances: Named[] = []
+  let [from, revision, mixedPages] = [start, at, 0]
+  while (instances.length < INSTANCES_MAX && mixedPages < MIXED_PAGES_MAX) {
+    const message = { ...rangeFields({ start: from, end }), revision, limit: INSTANCES_MAX }
     const page = await calls.run<RangePage>(PAGE, message)
     if (!page.ok) return page
-    const { header, kvs: found, next } = page.value
+    const { header, kvs, next } = page.value
     if (revision === 0) revision = header.revision
-    kvs.push(...found)
-    if (isLast(next) || found.length === 0 || kvs.length >= INSTANCES_MAX) return ok({ revision, kvs })
+    const found = kvs.flatMap(kv => instanceIn(kv, start.length))
+    instances.push(...found)
+    if (kvs.length === 0 || (isLast(next) && !next.more)) break
+    if (found.length < kvs.length) mixedPages++
+    from = successor(kvs.at(-1)!.key)
   }
+  return ok({ revision, instances: instances.slice(0, INSTANCES_MAX) })
+}
+
+function instanceIn({ key, value }: KeyValue, idAt: number): readonly Named[] {
+  const instance = decodeInstance(value)
+  return instance === null ? [] : [{ id: fromUtf8(key.subarray(idAt)), instance }]
 }
