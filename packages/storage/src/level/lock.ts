@@ -1,10 +1,13 @@
-import { existsSync } from 'node:fs'
+import { existsSync, fstatSync, readdirSync, readFileSync, statSync, type BigIntStats } from 'node:fs'
 import { mkdir, realpath } from 'node:fs/promises'
+import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { lockedError, reasonOf } from './levelErrors.js'
 
-/** The real paths of the stores that this process has open. */
+/** The real paths of the stores that this thread has open. */
 const claimed = new Set<string>()
+
+const DESCRIPTORS = '/proc/self/fdinfo'
 
 /**
  * LevelDB's lock does not work within one process. It does not recognise a store by another path, and when it refuses a second
@@ -15,12 +18,31 @@ const claimed = new Set<string>()
 export async function claimInProcess(location: string): Promise<() => void> {
   await mkdir(location, { recursive: true })
   const path = await realpath(location)
-  if (claimed.has(path)) throw lockedError(location)
+  if (claimed.has(path) || isLockedByThisProcess(join(path, 'LOCK'))) throw lockedError(location)
   claimed.add(path)
   let isHeld = true
   return () => {
     if (isHeld) claimed.delete(path)
     isHeld = false
+  }
+}
+
+/** Finds the lock of another thread, or of another copy of this module. Only Linux tells. The file must not be opened here. */
+function isLockedByThisProcess(lockFile: string): boolean {
+  const file = statSync(lockFile, { bigint: true, throwIfNoEntry: false })
+  if (file === undefined || !existsSync(DESCRIPTORS)) return false
+  return readdirSync(DESCRIPTORS).some(descriptor => locks(Number(descriptor), file))
+}
+
+/** Having the file open is not enough: a child process inherits the descriptor, but not the lock. */
+function locks(descriptor: number, file: BigIntStats): boolean {
+  try {
+    const { dev, ino } = fstatSync(descriptor, { bigint: true })
+    if (dev !== file.dev || ino !== file.ino) return false
+    return /^lock:/m.test(readFileSync(`${DESCRIPTORS}/${descriptor}`, 'latin1'))
+  } catch {
+    // It was closed meanwhile.
+    return false
   }
 }
 
