@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap'
 import { connect, type KvorumClient, type Logger, type SrvRecord } from '@kvorum/client'
+import { Discovery } from '#src/servers/discovery.js'
 import { lookUp } from '#src/servers/srv.js'
 import { listedIn } from '#src/servers/listed.js'
 import { FakeServer, until, type FakeStream } from './fakeServer.js'
@@ -197,6 +198,30 @@ t.test('addresses of members: one of each, as secure as before', async t => {
   t.same(endpoints(false), ['http://a:1', 'http://c:1 learns'])
   t.same(endpoints(false, 'a:3'), ['http://a:3', 'http://c:1 learns'])
   t.same(endpoints(true), ['https://a:2', 'https://b:1', 'https://c:1 learns'])
+})
+
+t.test('an address that all members list is used only for a member without another', async t => {
+  const local = 'http://127.0.0.1:2379'
+  const members = [[local, 'http://192.168.1.1:2379'], [local, 'http://192.168.1.2:2379'], [local]].map(
+    clientURLs => ({ name: 'n', clientURLs }) as never,
+  )
+  t.same(
+    listedIn(members, false, address => address === '127.0.0.1:2379').map(({ endpoint }) => endpoint),
+    ['http://192.168.1.1:2379', 'http://192.168.1.2:2379', local],
+  )
+})
+
+t.test('a client that found servers with TLS in DNS follows the members with TLS', async t => {
+  const { resolveSrv } = dnsOf({ [SECURE]: [{ name: 'a', port: 2, priority: 0, weight: 0 }] })
+  const settings = { clock: new ManualClock(), logger: console } as never
+  const discovery = new Discovery({ srv: 'example.com', members: true, resolveSrv }, [], false, settings)
+  const members = [{ name: 'b', clientURLs: ['http://b:1', 'https://b:2'] }]
+  const followed = await new Promise(useReachable => {
+    const endpoints = { all: [], use: () => {}, acquire: () => null, useReachable } as never
+    const ask = (): Promise<unknown> => Promise.resolve({ members })
+    void discovery.restart(endpoints, 1_000).then(() => discovery.keep(endpoints, ask as never))
+  })
+  t.match(followed, [{ endpoint: 'https://b:2' }])
 })
 
 t.test('a logger hears of what cannot be followed', async t => {

@@ -86,11 +86,11 @@ const GRACE_MS = 1000
 export async function startServer(given: ServerConfig, parts: ServerParts): Promise<RunningServer> {
   const told = tellingOf(given, parts)
   const { events, logger } = told
-  const config = await prepared(given, parts, logger)
+  const { config, ...skipped } = await prepared(given, parts, logger)
   const secured = await setUpTls(config, logger)
   if (!secured.ok) throw new StartError(secured.reason)
   const tls = secured.value
-  const { edge, diskTimes, registry } = await startNode(config, parts, told, tls)
+  const { edge, diskTimes, registry } = await startNode(config, parts, told, tls, skipped)
   const fronts = await createFronts(edge, config, tls)
   const helpers: Closing[] = helpersOf(edge, config, parts, registry)
   const ports: Port[] = []
@@ -146,12 +146,20 @@ function tellingOf(config: ServerConfig, parts: ServerParts): Telling {
   return { events, logger: events.over(parts.logger), fatal }
 }
 
+type Skipped = Pick<NodeSetup, 'discover'>
+
 /** What this server is, once its cluster is known and its data directory is fit for it. */
-async function prepared(given: ServerConfig, parts: ServerParts, logger: Logger): Promise<ServerConfig> {
+async function prepared(
+  given: ServerConfig,
+  parts: ServerParts,
+  logger: Logger,
+): Promise<{ config: ServerConfig } & Skipped> {
   const { names = SYSTEM_NAMES, openRegistry = null } = parts
   if (given.autoReplace) await setUnusableAside(given.dataDir, logger)
   checkNotRefused(given.dataDir)
-  const config = isBegun(given.dataDir) ? given : await agreed(given, { names, openRegistry, logger })
+  const discover = (): Promise<ServerConfig> => agreed(given, { names, openRegistry, logger })
+  const hasLog = isBegun(given.dataDir)
+  const config = hasLog ? given : await discover()
   const warnings = await makeDurably(config.dataDir, path => {
     const directory = prepareDataDirectory(path)
     if (!directory.ok) throw new StartError(directory.reason)
@@ -161,7 +169,7 @@ async function prepared(given: ServerConfig, parts: ServerParts, logger: Logger)
   if (!found.ok) throw new StartError(found.reason)
   for (const warning of [...config.doubts, ...warnings, ...found.value]) logger.warn({}, warning)
   await tellOfRecovery(config.dataDir, logger)
-  return config
+  return { config, ...(hasLog && given.discovery !== null && { discover }) }
 }
 
 /** The node, and what clients may ask of it. */
@@ -170,6 +178,7 @@ async function startNode(
   parts: ServerParts,
   { events, logger, fatal }: Telling,
   tls: TlsSetup,
+  skipped: Skipped,
 ): Promise<{ edge: Edge; diskTimes: DiskTimes; registry: Registry }> {
   const users = await openUsers(config, logger).catch((error: unknown) => {
     tls.close()
@@ -183,11 +192,12 @@ async function startNode(
   const questions = new Questions()
   const setup = {
     ...nodeSetup(config, logger, fatal, tls.peers, diskTimes, parts.again),
+    ...skipped,
     peerTallies,
     questions,
   }
   const tracing = await openTracing(config.tracing, logger)
-  const node = await createNode(parts, setup, tls)
+  const node = await createNode(parts, setup, [tls, users.audit, tracing])
   // Not before: a directory that is refused is left as it is.
   await events.keepIn(config.dataDir)
   const times = new RevisionTimes()
@@ -239,12 +249,16 @@ async function agreed(given: ServerConfig, parts: DiscoveryParts): Promise<Serve
   return config.value
 }
 
-/** A node that does not come about leaves no timers behind. */
-async function createNode(parts: ServerParts, setup: NodeSetup, tls: TlsSetup): Promise<KvNode> {
+/** A node that does not come about leaves no timers or open files behind. */
+async function createNode(
+  parts: ServerParts,
+  setup: NodeSetup,
+  opened: readonly ({ close(): unknown } | null)[],
+): Promise<KvNode> {
   try {
     return await parts.createNode(setup)
   } catch (error) {
-    tls.close()
+    await Promise.allSettled(opened.map(each => each?.close()))
     throw error
   }
 }

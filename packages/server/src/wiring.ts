@@ -22,6 +22,8 @@ export interface NodeSetup {
   readonly replicas?: number
   /** What a release must know to find the same ids in a cluster that begins; absent or null: every release does. */
   readonly level?: Level | null
+  /** Runs the discovery that was skipped because the directory has a log; absent: none was skipped. */
+  readonly discover?: () => Promise<ServerConfig>
   readonly logger: Logger
   /** How the members speak TLS; null: they do not. */
   readonly peerTls: PeerTls | null

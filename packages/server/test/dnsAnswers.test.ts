@@ -272,7 +272,7 @@ t.test('a new member finds the others as --discovery-srv looks for them', async 
     withinMs: 5_000,
   }
   const found = await dnsMembers(config, { kind: 'dns', domain: DOMAIN, suffix: '' }, names)
-  t.match(found, { ok: true, value: [{ name: 'x', peerUrls: ['http://7f000001.addr.kvorum:2380'] }] })
+  t.match(found, { ok: true, value: [{ name: 'x', peerUrls: ['http://127.0.0.1:2380'] }] })
 })
 
 t.test('no more questions are answered at a time than there may be', async t => {

@@ -39,6 +39,8 @@ export class Discovery {
   readonly #given: readonly Found[]
   readonly #isSecure: boolean
   readonly #settings: Settings
+  /** The SRV records last named servers with TLS. */
+  #hasFoundSecure = false
   #resolvedAt = -Infinity
   #resolving: Promise<string | null> | null = null
   #followedAt = -Infinity
@@ -110,6 +112,7 @@ export class Discovery {
     if (srv === undefined) return []
     const found = await lookUp(srv, srvName, this.#isSecure, resolveSrv)
     if (found.length === 0) throw new Error(`${srv} has no SRV records for etcd clients`)
+    this.#hasFoundSecure = found.some(({ endpoint }) => endpoint.startsWith('https:'))
     return found
   }
 
@@ -119,7 +122,7 @@ export class Discovery {
     try {
       const { members } = await ask(await endpoints.acquire(), METHODS.memberList, { linearizable: true })
       const isKnown = (address: string): boolean => endpoints.all.some(target => target.address === address)
-      await endpoints.useReachable(listedIn(members, this.#isSecure, isKnown))
+      await endpoints.useReachable(listedIn(members, this.#isSecure || this.#hasFoundSecure, isKnown))
     } catch (error) {
       this.#settings.logger.warn({ error }, 'the members could not be followed')
     } finally {

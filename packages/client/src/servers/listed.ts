@@ -17,11 +17,20 @@ export const listedIn = (
   members
     .filter(({ name }) => name !== '')
     .flatMap(({ clientURLs, isLearner }) => {
-      const usable = clientURLs.filter(url => isUsable(url, isSecure))
+      const usable = ownAmong(
+        clientURLs.filter(url => isUsable(url, isSecure)),
+        members,
+      )
       const endpoint = usable.find(url => isKnown(parseEndpoint(url).target)) ?? usable[0]
       return endpoint === undefined ? [] : [{ endpoint, weight: null, isLearner }]
     })
     .slice(0, SERVERS_MAX)
+
+/** A URL that several members list, such as the same port on 127.0.0.1, counts only if the member has no other. */
+function ownAmong(urls: readonly string[], members: readonly pb.Member[]): readonly string[] {
+  const own = urls.filter(url => members.filter(({ clientURLs }) => clientURLs.includes(url)).length === 1)
+  return own.length > 0 ? own : urls
+}
 
 function isUsable(url: string, isSecure: boolean): boolean {
   try {

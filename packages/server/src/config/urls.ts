@@ -54,7 +54,7 @@ export const hostPortOf = ({ host, port }: Pick<Endpoint, 'host' | 'port'>): str
   `${host.includes(':') ? `[${host}]` : host}:${port}`
 
 /** In small letters, and an IPv6 address in its shortest form; null: what is in brackets is none. */
-function canonicalHost(given: string): string | null {
+export function canonicalHost(given: string): string | null {
   if (!given.startsWith('[')) return given.toLowerCase()
   if (isIP(given.slice(1, -1)) !== 6) return null
   return new URL(`http://${given}`).hostname.slice(1, -1)

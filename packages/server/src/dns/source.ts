@@ -4,9 +4,11 @@ import {
   isHealthy,
   LIMITS,
   serviceFolders,
+  type HostPort,
   type Member,
   type ServiceInstance,
 } from '@kvorum/model'
+import { isLoopback } from '../config/urls.js'
 import type { Edge } from '../edge/edge.js'
 import { pagesBelow } from '../services/readFolder.js'
 import { placesOf, type Place } from './records.js'
@@ -52,11 +54,22 @@ async function memberPlaces(edge: Edge, side: 'client' | 'peer', secure: boolean
   const members = side === 'peer' ? edge.node.members() : await servingMembers(edge)
   const scheme = secure ? 'https://' : 'http://'
   return members
-    .flatMap(({ clientUrls, peerUrls }) => (side === 'client' ? clientUrls : peerUrls))
+    .flatMap(({ clientUrls, peerUrls }) =>
+      side === 'client' ? forOtherMachines(placesIn(clientUrls, scheme)) : placesIn(peerUrls, scheme),
+    )
+    .map(place => ({ ...place, weight: 1, priority: 0 }))
+}
+
+const placesIn = (urls: readonly string[], scheme: string): readonly HostPort[] =>
+  urls
     .filter(url => url.startsWith(scheme))
     .map(url => hostPortIn(url.slice(scheme.length).replace(/\/$/, '')))
     .filter(place => place !== null)
-    .map(place => ({ ...place, weight: 1, priority: 0 }))
+
+/** Without loopback addresses, unless the member has no others. */
+function forOtherMachines(places: readonly HostPort[]): readonly HostPort[] {
+  const remote = places.filter(place => !isLoopback({ ...place, secure: false }))
+  return remote.length > 0 ? remote : places
 }
 
 /** Rejects if it knows none: this member may be cut off, and the resolver should ask another. */

@@ -1,6 +1,7 @@
 import type { InitialMember, ServerConfig } from '../config/config.js'
 import { accepted, rejected, type Parsed } from '../config/flag.js'
-import { hrefOf } from '../config/urls.js'
+import { canonicalHost, hrefOf } from '../config/urls.js'
+import { meaningOf } from '../dns/names.js'
 import { addressesOf, inTime, lookUpOnce, pauseBefore, type Names, type ServicePlace } from './names.js'
 import { endpointOf } from './sameAddress.js'
 
@@ -52,7 +53,9 @@ async function urlsOf(
     else if (!places.some(isOffered)) problems.push(`${record}: not offered`)
     else
       urls.push(
-        ...places.filter(isOffered).map(({ name, port }) => hrefOf({ host: hostOf(name), port, secure })),
+        ...places
+          .filter(isOffered)
+          .map(({ name, port }) => hrefOf({ host: hostIn(name, domain), port, secure })),
       )
   }
   return urls.length > 0
@@ -62,6 +65,13 @@ async function urlsOf(
 
 /** Names in DNS end with a dot, those in URLs do not. */
 const hostOf = (name: string): string => name.replace(/\.$/, '').toLowerCase()
+
+/** The DNS server of a member makes up a name for an IP address. The cluster knows only the address. */
+function hostIn(name: string, domain: string): string {
+  const meaning = meaningOf(hostOf(name), hostOf(domain))
+  if (meaning.kind !== 'address') return hostOf(name)
+  return canonicalHost(`[${meaning.address}]`) ?? meaning.address
+}
 
 /** The target "." means that the service is not offered in this domain (RFC 2782). */
 const isOffered = ({ name }: ServicePlace): boolean => hostOf(name) !== ''

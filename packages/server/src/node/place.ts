@@ -25,6 +25,9 @@ export interface Place {
   readonly bootstrap: Bootstrap
 }
 
+const INTERRUPTED =
+  'The first start of this member was interrupted and left an empty log, which has now been removed. Start it again.'
+
 /** `store` is the folder in which the log is. */
 export async function findPlace(
   setup: NodeSetup,
@@ -34,6 +37,8 @@ export async function findPlace(
 ): Promise<Place> {
   const { self, config } = setup
   if (directory !== null) return ownPlace(setup, engine, directory, store)
+  // Without discovery this member knows of no others, and would found a cluster alone.
+  if (setup.discover !== undefined) throw new StartError(INTERRUPTED)
   if (config.initialClusterState === 'existing') return newcomer(setup, null)
   if (config.autoJoin) {
     const isFounder =
@@ -83,9 +88,11 @@ async function ownPlace(
     }
   }
   if (meta !== null) return hereBefore(meta, directory)
-  if (config.initialClusterState === 'existing') return newcomer(setup, directory)
   // It joined, and ended before it got the state.
-  return newcomer(setup, directory).catch((error: unknown) => {
+  const discovered = config.discovery?.kind === 'dns' ? await setup.discover?.() : undefined
+  const joining = { ...setup, config: discovered ?? config }
+  if (config.initialClusterState === 'existing') return newcomer(joining, directory)
+  return newcomer(joining, directory).catch((error: unknown) => {
     throw error instanceof StartError ? new StartError(nothingTells(directory)) : error
   })
 }
