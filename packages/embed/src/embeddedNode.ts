@@ -48,7 +48,7 @@ export class EmbeddedNode {
   readonly db: KvorumClient
   /**
    * Resolves when the node has been closed. Rejects with ERR_KV_NODE_FAILED if the node stops because of a fatal error.
-   * Its data stays on disk, unless the directory is temporary.
+   * Its data stays on disk, unless the directory is temporary. After such an error, await `close()` before using the directory again.
    */
   readonly closed: Promise<void>
   readonly #config: ServerConfig
@@ -87,9 +87,11 @@ export class EmbeddedNode {
 
   /** The addresses (host:port) on which the node accepts clients. Empty unless `listen-client-urls` is set. */
   get addresses(): readonly string[] {
-    return (this.#running?.addresses ?? []).map(({ address, port }) =>
-      isIPv6(address) ? `[${address}]:${port}` : `${address}:${port}`,
-    )
+    // The ports for HTTP alone and for metrics come after these.
+    const { length } = this.#config.listenClient.filter(({ kind }) => kind !== 'file')
+    return (this.#running?.addresses ?? [])
+      .slice(0, length)
+      .map(({ address, port }) => (isIPv6(address) ? `[${address}]:${port}` : `${address}:${port}`))
   }
 
   /** @internal Rejects where it cannot start. */

@@ -264,3 +264,9 @@ t.test('a cluster can lose a node as soon as it has started', async t => {
   }
   t.notMatch(warnings.join(), /NOT ENCRYPTED/, 'its nodes talk in memory')
 })
+
+t.test('the port for metrics is not among the addresses for clients', async t => {
+  const flags = { 'listen-client-urls': 'http://127.0.0.1:0', 'listen-metrics-urls': 'http://127.0.0.2:0' }
+  await using node = await startNode({ flags })
+  t.match(node.addresses.join(), /^127\.0\.0\.1:\d+$/)
+})

@@ -1,6 +1,8 @@
 import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { createServer, type AddressInfo } from 'node:net'
+import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { startNode } from '@kvorum/embed'
@@ -71,4 +73,17 @@ t.test('the metrics of a member go away when it is removed', async t => {
   const giveUp = AbortSignal.timeout(30_000)
   while ((await isListed()) && !giveUp.aborted) await nextTurn()
   t.equal(await isListed(), false)
+})
+
+t.test('starts that fail leave no files open', { skip: process.platform !== 'linux' }, async t => {
+  const folder = t.testdir()
+  const flags = { 'listen-peer-urls': await unusedUrl(t), 'audit-log': join(folder, 'audit.log') }
+  const failToStart = async (): Promise<number> => {
+    await t.rejects(startNode({ dataDir: join(folder, 'data'), flags }), { message: /in use/ })
+    return readdirSync('/proc/self/fd').length
+  }
+  const before = await failToStart()
+  for (let attempt = 0; attempt < 10; attempt++) await failToStart()
+  const after = await failToStart()
+  t.ok(after <= before, `${before} descriptors before, ${after} after`)
 })

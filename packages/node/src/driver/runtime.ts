@@ -134,7 +134,12 @@ export class NodeRuntime implements KvNode {
 
   static async start(options: RuntimeOptions): Promise<NodeRuntime> {
     const runtime = new NodeRuntime(options)
-    runtime.#transport = await options.transport(runtime.#events())
+    try {
+      runtime.#transport = await options.transport(runtime.#events())
+    } catch (error) {
+      runtime.meter.close()
+      throw error
+    }
     runtime.#run(orders => firstTurn(runtime.#state, options.initial.bootstrap, orders))
     return runtime
   }
