@@ -5,7 +5,7 @@ import t from 'tap'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { ALL, get, leader, pairs, put } from './requests.js'
 import { ledBy, locks, puts, threeShards, write } from './threeShards.js'
-import { seen, told, watch } from './watching.js'
+import { isCreated, PLAIN, seen, told, watch } from './watching.js'
 
 /** A replica whose rows are damaged fills itself from the others; nobody has to do anything. */
 
@@ -196,6 +196,54 @@ t.test('a watch ends if nobody has the data for a repair', async t => {
   node.request(get(ALL, true))
   cluster.run(LIMITS.unfilledMs + 1_000)
   t.match(told(node, 1), [{ kind: 'created' }, UNSERVED])
+})
+
+/** The node has begun to repair its replica, and is then cut off from the others. */
+function loseDonor(cluster: MiniCluster, node: MiniNode): void {
+  node.put({ kind: 'logDamaged', group: SHARD, problem: 'a test' })
+  cluster.until(() => shardOf(node).installing !== null)
+  cluster.isLost = (_, to, from) => to === node.id || from === node.id
+}
+
+const UNFILLED_MS = LIMITS.snapshotSilenceMs + LIMITS.unfilledMs + 1_000
+
+for (const [name, start] of [
+  ['one shard', () => filled()],
+  ['three shards', () => threeShards()],
+] as const)
+  t.test(`${name}: watches end if a repair loses the member that sends the data`, async t => {
+    const cluster = start()
+    const node = cluster.nodes.find(each => each !== leader(cluster))!
+    watch(node, 1)
+    cluster.until(() => isCreated(node, 1))
+    loseDonor(cluster, node)
+    watch(node, 2)
+    cluster.run(LIMITS.unfilledMs - 1_000)
+    t.match(node.watched.at(-1), { kind: 'created', watchId: 1 }, 'another member may still take over')
+    cluster.run(UNFILLED_MS)
+    t.match(told(node, 1), [{ kind: 'created' }, UNSERVED])
+    t.match(node.watched.at(-1), { kind: 'refused', reason: UNSERVED.reason })
+
+    cluster.isLost = () => false
+    cluster.until(() => node.state.counters.snapshotsInstalled > 0)
+    watch(node, 3)
+    cluster.run(2_000)
+    cluster.ask(leader(cluster), put('a', 'after'))
+    cluster.run(200)
+    t.match(seen(node, 3), [/a=after/], 'it serves watches again after a repair')
+  })
+
+t.test('a repair without a sender holds up the other watches of a stream only for a while', async t => {
+  const cluster = threeShards()
+  const node = cluster.nodes.find(each => each !== leader(cluster))!
+  loseDonor(cluster, node)
+  for (const key of ['a', 'z']) {
+    node.watch(1, { kind: 'create', create: { ...PLAIN, range: prefixRange(utf8(key)) } })
+    cluster.run(500)
+  }
+  t.strictSame(node.watched, [], 'clients match the responses to their requests by order')
+  cluster.run(UNFILLED_MS)
+  t.match(node.watched, [{ kind: 'refused', reason: UNSERVED.reason }, { kind: 'created' }])
 })
 
 t.test('where nobody has the data it is not served, and the log says what to do', async t => {

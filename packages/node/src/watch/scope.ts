@@ -3,7 +3,7 @@ import { descriptorOf, shardsIn, type ShardMap } from '@kvorum/placement'
 import { isUnchecked } from '../state/checking.js'
 import { shardOfGroup } from '../state/groupMachine.js'
 import type { Group, Turn } from '../state/state.js'
-import { isAnyBeyondRepair } from '../store/repairs.js'
+import { anyLacksRepair } from './beyondRepair.js'
 import { createShardHub, type ShardHub } from './hub.js'
 import { isOracleMode, leaveDense, machineOf, nameOf } from './leaveDense.js'
 import { createMerging } from './merging.js'
@@ -19,8 +19,8 @@ export function groupsFor({ state }: Turn, range: KeyRange): readonly GroupId[] 
 
 /** Null: no watch of these shards is possible here. */
 export function hubFor(turn: Turn, ids: readonly GroupId[]): ShardHub | null {
-  if (isAnyBeyondRepair(turn, ids)) return null
   if (isRemote(turn, ids)) return remoteHub(turn, ids)
+  if (anyLacksRepair(turn, ids)) return null
   const { hub, groups } = turn.state
   if (!ids.every(id => hub.shards.has(id))) return null
   const shards = ids.map(id => groups.get(id)).filter(group => group !== undefined)
@@ -55,7 +55,7 @@ function mergedHub(turn: Turn, groups: readonly GroupId[]): ShardHub {
 export function hasNoState(turn: Turn, range: KeyRange): boolean {
   const { shards, groups: here } = turn.state
   const ids = groupsFor(turn, range)
-  if (isRemote(turn, ids) || isAnyBeyondRepair(turn, ids)) return false
+  if (isRemote(turn, ids) || anyLacksRepair(turn, ids)) return false
   const groups = ids.map(id => here.get(id))
   return groups.some(
     group =>
