@@ -3,7 +3,7 @@ import { toldVersion } from '@kvorum/placement'
 import type { Raft } from '@kvorum/raft'
 import { highestLevelOf } from './members/levels.js'
 import { isUnchecked } from './state/checking.js'
-import { headerTerm, toldOfOnlyShard } from './state/headers.js'
+import { headerTerm } from './state/headers.js'
 import { isLagging, lagsAfterMove } from './state/lag.js'
 import {
   isAnnounced,
@@ -36,7 +36,7 @@ export function statusOf(
   const told = shard ?? meta
   const term = Math.max(headerTerm(state), state.seen.term)
   return {
-    header: { revision: Math.max(revision, toldOfOnlyShard(state)), term },
+    header: { revision: Math.max(revision, state.seen.told), term },
     leader: leader ?? 0n,
     term,
     logTerm: told?.raft?.term ?? 0,

@@ -5,7 +5,7 @@ import { statusOf } from '#src/status.js'
 import { metaOf } from '#src/state/membership.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { get, leader, put } from './requests.js'
-import { revisionOf, threeShards } from './threeShards.js'
+import { ledByFirst, revisionOf, threeShards } from './threeShards.js'
 
 const FIRST = groupId(1)
 
@@ -47,6 +47,15 @@ t.test('Status is not behind a write that the member has acknowledged for a shar
   for (const node of cluster.nodes) {
     const revision = revisionOf(cluster.ask(node, put('x', 'v')))
     t.equal(revisionAt(node), revision)
+  }
+})
+
+t.test('Status is not behind a write that the member has acknowledged and not applied yet', async t => {
+  const { cluster, other } = ledByFirst()
+  other.diskDelay = 20
+  for (const key of ['a', 'k', 'x']) {
+    const revision = revisionOf(cluster.ask(other, put(key, 'v')))
+    t.equal(revisionAt(other), revision, key)
   }
 })
 
