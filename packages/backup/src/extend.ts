@@ -2,6 +2,7 @@ import { chainEndingAt } from './archive.js'
 import { flawAtEnd, type Inventory } from './inventory.js'
 import { fileNameOf, type Piece } from './piece.js'
 import type { Place } from './place.js'
+import { Spread } from './spread/spread.js'
 import { SpreadFile } from './spread/spreadFile.js'
 import type { Disguise } from './take.js'
 
@@ -22,6 +23,8 @@ export async function whyNotExtend(
   const chain =
     flawAtEnd(inventory)?.problem ?? (pieces.length === 0 ? [] : chainEndingAt(pieces, pieces.length - 1))
   if (typeof chain === 'string') return chain
+  const [rival] = place instanceof Spread ? await place.rivalsOf(chain) : []
+  if (rival !== undefined) return rival.problem
   const weakened: string[] = []
   for (const piece of chain) {
     const problem = await problemOf(place, piece, disguise, name => weakened.push(name)).catch(

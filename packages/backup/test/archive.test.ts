@@ -1,9 +1,19 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import {
   chainTo,
+  fileNameOf,
   Folder,
   inventoryOf,
   isFullDue,
@@ -397,4 +407,28 @@ t.test("a user's own file with a number as its name is not part of the backup", 
   writeFileSync(join(path, '000003.json'), '')
   t.match((await inventoryOf(place)).flaws, [{ number: 3 }], 'the next number may be what is left of a file')
   t.match(await take(), { number: 4 }, 'and is not overwritten')
+})
+
+t.test('after two directories have failed in turn, either one restores the next backup', async t => {
+  const { path, cluster, take, warnings } = rig(t)
+  const paths = ['a', 'b'].map(name => join(path, name))
+  const place = new Spread(paths, { data: 1, parity: 1 }, () => undefined)
+  await take({ place })
+  for (const failing of paths) {
+    renameSync(failing, `${failing}.away`)
+    writeFileSync(failing, '')
+    cluster.revision += 10
+    await take({ place })
+    rmSync(failing)
+    renameSync(`${failing}.away`, failing)
+  }
+  for (const revision of [40, 50]) {
+    cluster.revision = revision
+    await take({ place })
+  }
+  for (const left of paths) {
+    const pieces = await piecesIn(new Spread([left], null, () => undefined))
+    t.strictSame(chainTo(pieces, 50).map(fileNameOf), ['000003-full.db', '000004-changes.db'])
+  }
+  t.match(warnings.at(-1), /b has a different 000002-changes.db.*Taking a full backup/)
 })

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { Folder, UNFINISHED } from '../folder.js'
 import { LockedError } from '../lock.js'
-import { decodePiece, numberOfNote } from '../piece.js'
+import { decodePiece, fileNameOf, noteNameOf, numberOfNote, type Piece } from '../piece.js'
 import { BackupError, errorFrom, type NewFile, type Place, type Unlock } from '../place.js'
 import type { ReadableFile } from '../readableFile.js'
 import { BLOCKS_MAX, type Code } from './erasure.js'
@@ -11,6 +11,16 @@ import { sealed, SpreadWriter } from './spreadWriter.js'
 
 export const SHARE = '.share'
 const SEALED_BYTES = CRC_BYTES + BLOCK_BYTES
+
+/**
+ * A file that one directory has in place of the one that is read. If half of the directories are enough for a backup, each half
+ * can get a file with the same number while the other is unavailable.
+ */
+export interface Rival extends Pick<Piece, 'cluster' | 'revision' | 'takenAt'> {
+  readonly directory: string
+  /** A sentence that names the directory and the file. */
+  readonly problem: string
+}
 
 /** A backup over several directories, best on disks or machines of their own: some of them may be lost. */
 export class Spread implements Place {
@@ -104,6 +114,23 @@ export class Spread implements Place {
 
   #copiesOf(name: string): Promise<(string | null)[]> {
     return Promise.all(this.#folders.map(folder => folder.readNote(name).catch(() => null)))
+  }
+
+  /** In the order of `pieces`. */
+  async rivalsOf(pieces: readonly Piece[]): Promise<readonly Rival[]> {
+    const rivals: Rival[] = []
+    for (const piece of pieces) {
+      for (const [at, copy] of (await this.#copiesOf(noteNameOf(piece))).entries()) {
+        const other = decodePiece(copy ?? '')
+        if (typeof other === 'string' || (other.takenAt === piece.takenAt && other.sha256 === piece.sha256))
+          continue
+        const { cluster, revision, takenAt } = other
+        const directory = this.#folders[at]!.name
+        const problem = `${directory} has a different ${fileNameOf(other)}, which ends at revision ${revision}.`
+        rivals.push({ cluster, revision, takenAt, directory, problem })
+      }
+    }
+    return rivals
   }
 
   async writeNote(name: string, text: string): Promise<void> {

@@ -279,6 +279,7 @@ const restore = defineCommand<typeof RESTORE_FLAGS, Restoring>({
     const now = Date.now()
     const pick = at === null || at.kind === 'revision' ? firstTime : timesAround(at.at(now))
     const inventory = await contentsOf(io, place, pick)
+    if (place instanceof Spread) await checkRivals(io, place, inventory.pieces, at === null)
     const { revision, time } = targetOf(inventory, at, now)
     chainTo(inventory.pieces, revision, time)
     io.say(
@@ -293,6 +294,27 @@ const restore = defineCommand<typeof RESTORE_FLAGS, Restoring>({
     })
   },
 })
+
+/** Warns where the directories disagree. Throws if the newest state is wanted, and it is in a file that would not be read. */
+async function checkRivals(
+  io: Io,
+  place: Spread,
+  pieces: readonly Piece[],
+  wantsNewest: boolean,
+): Promise<void> {
+  const last = pieces.at(-1)!
+  const rivals = await place.rivalsOf(pieces)
+  for (const { problem } of rivals) io.say(`Warning: ${problem}`)
+  const newer = rivals.findLast(
+    ({ cluster, revision, takenAt }) =>
+      cluster === last.cluster && (revision - last.revision || takenAt - last.takenAt) > 0,
+  )
+  if (wantsNewest && newer !== undefined)
+    throw new Error(
+      `${newer.directory} has a newer state than ${fileNameOf(last)} in the other directories. ` +
+        `To restore it, give only the directories that have it. To restore the older one, add --at=${last.revision}`,
+    )
+}
 
 /** Also jumps over the later revisions in the backup. Rounded, so that members agree even if the backup grows meanwhile. */
 const bumpOver = (later: number): number => BUMP * (1 + Math.round(later / BUMP))
