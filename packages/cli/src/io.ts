@@ -61,6 +61,8 @@ export interface Io {
    * After `until` is aborted, signals end the process as usual.
    */
   interruption(until?: AbortSignal): AbortSignal
+  /** Like `interruption`, but not for Ctrl-C. */
+  termination(until: AbortSignal): AbortSignal
   /** Called at each Ctrl-C, which then ends nothing by itself; the answer ends that. */
   onInterrupt(listener: () => void): () => void
   /** The terminals behind the standard output and the standard error; null where it is something else, or too simple. */

@@ -86,9 +86,10 @@ function askSecret(prompt: string): Promise<string> {
   return readSecret(process.stdin, say)
 }
 
-function interruption(until?: AbortSignal): AbortSignal {
+function abortedBy(signals: readonly NodeJS.Signals[], until?: AbortSignal): AbortSignal {
   const asked = new AbortController()
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+  if (until?.aborted === true) return asked.signal
+  for (const signal of signals) {
     const abort = (): void => asked.abort(new Error(`stopped by ${signal}`))
     process.once(signal, abort)
     until?.addEventListener('abort', () => void process.off(signal, abort))
@@ -129,7 +130,8 @@ const io: Io = {
   readLines,
   closeInput: () => void process.stdin.destroy(),
   runProgram: async (...asked) => (await import('./program.js')).runProgram(...asked),
-  interruption,
+  interruption: until => abortedBy(['SIGINT', 'SIGTERM', 'SIGHUP'], until),
+  termination: until => abortedBy(['SIGTERM', 'SIGHUP'], until),
   onInterrupt,
   screen: screenOf(process.stdout, process.env),
   errorScreen: screenOf(process.stderr, process.env),

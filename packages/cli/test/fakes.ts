@@ -45,7 +45,8 @@ export interface Script {
 const HEADER = { cluster_id: '18446744073709551615', member_id: '10', revision: '7', raft_term: '2' }
 
 /** Where nobody sits at a terminal. */
-export const NO_TERMINAL: Pick<Io, 'onInterrupt' | 'screen' | 'errorScreen' | 'prompt'> = {
+export const NO_TERMINAL: Pick<Io, 'termination' | 'onInterrupt' | 'screen' | 'errorScreen' | 'prompt'> = {
+  termination: () => new AbortController().signal,
   onInterrupt: () => () => undefined,
   screen: null,
   errorScreen: null,

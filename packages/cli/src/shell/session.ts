@@ -104,7 +104,8 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
     const words = split.words.map(({ text }) => text)
     history.add(line, words)
     const forget = io.onInterrupt(() => (wasStopped = true))
-    if ((await runTyped(shell, prompt, words).finally(forget)) === LEFT) return DONE
+    const exitStatus = await runTyped(shell, prompt, words).finally(forget)
+    if (exitStatus !== null) return exitStatus
   }
   io.say('')
   return DONE
@@ -113,7 +114,8 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
 /** No process ends with it. */
 const LEFT = -1
 
-async function runTyped(shell: Shell, prompt: Prompt, words: readonly string[]): Promise<number> {
+/** The status with which the shell ends; null: it goes on. */
+async function runTyped(shell: Shell, prompt: Prompt, words: readonly string[]): Promise<number | null> {
   const { io, connections } = shell
   const read = new Set<Typed['kind']>()
   const noting: Prompt = async question => {
@@ -121,13 +123,24 @@ async function runTyped(shell: Shell, prompt: Prompt, words: readonly string[]):
     read.add(typed.kind)
     return typed
   }
+  const over = new AbortController()
+  const terminations: AbortSignal[] = []
   const status = await runInterruptibly(io, connections, noting, async own => {
-    const ended = await execute(shell, own, words)
+    // A command that ends by itself gets to do so, but SIGTERM and SIGHUP are meant for the whole shell.
+    const interruption = (): AbortSignal => {
+      const termination = io.termination(over.signal)
+      terminations.push(termination)
+      return AbortSignal.any([own.interruption(), termination])
+    }
+    const ended = await execute(shell, { ...own, interruption }, words)
     return ended ?? LEFT
   })
+  over.abort()
+  if (terminations.some(({ aborted }) => aborted)) return STOPPED
+  if (status === LEFT) return DONE
   const isInputOver = status === STOPPED || read.has('ended')
   if (!isInputOver && leavesInput(shell, words, status, read.has('line'))) await ignoreInput(io, prompt)
-  return status
+  return null
 }
 
 /** A paste may arrive in pieces, so only the user can tell where it ends. */

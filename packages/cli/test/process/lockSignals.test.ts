@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import t from 'tap'
 import { Cluster } from './cluster.js'
 import { cleanEnvironment, KVORUM, kvorum } from './program.js'
+import { atTerminal, skipWithoutTerminal } from './terminal.js'
 
 t.setTimeout(120_000)
 
@@ -42,4 +43,37 @@ t.test('lock passes signals on to its command, and holds the lock until that end
   }
   t.strictSame(await ended, [7, null])
   t.equal(await holders(), '0\n')
+})
+
+t.test('a signal that ends lock also ends the shell around it', { skip: skipWithoutTerminal }, async t => {
+  const cluster = await Cluster.start(t, { nodes: 1 })
+  const env = { KVORUM_ENDPOINTS: cluster.endpoints.join() }
+  const shell = [
+    'sh',
+    '-c',
+    'echo "pid $$"; exec "$@"',
+    'sh',
+    process.execPath,
+    KVORUM,
+    'shell',
+    '--history=',
+  ]
+  const job = `-- sh -c 'trap "exit 0" TERM HUP; echo runs $$; while :; do sleep 0.1; done'`
+  const cases = [
+    ['SIGTERM', `lock a --ttl=600 ${job}`, /runs \d/],
+    ['SIGHUP', `lock b --ttl=600 ${job}`, /runs \d/],
+    ['SIGTERM', 'lock c --ttl=600', /c\/\w+/],
+  ] as const
+  for (const [signal, line, held] of cases) {
+    const terminal = atTerminal(t, shell, env)
+    const [, pid] = /pid (\d+)/.exec(await terminal.shows('kvorum> '))!
+    terminal.type(`${line}\r`)
+    await terminal.shows(held)
+    process.kill(Number(pid), signal)
+    // A shell that goes on would end with status 0.
+    terminal.type('exit\r')
+    t.equal(await terminal.ended, 130, `${signal} during ${line}`)
+    const { stdout } = await kvorum(['get', '', '--prefix', '--count-only'], { env })
+    t.equal(stdout, '0\n', 'the lock is released')
+  }
 })
