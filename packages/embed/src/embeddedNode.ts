@@ -48,7 +48,7 @@ export class EmbeddedNode {
   readonly db: KvorumClient
   /**
    * Resolves when the node has been closed. Rejects with ERR_KV_NODE_FAILED if the node stops because of a fatal error.
-   * Its data stays on disk, unless the directory is temporary. After such an error, await `close()` before using the directory again.
+   * Its data stays on disk, unless the directory is temporary. Either way the node has shut down, so another can use the directory.
    */
   readonly closed: Promise<void>
   readonly #config: ServerConfig
@@ -58,6 +58,7 @@ export class EmbeddedNode {
   #server: Promise<RunningServer> | null = null
   #running: RunningServer | null = null
   #ending: Promise<void> | null = null
+  #failure: KvorumError | null = null
   #stoppingToStartAgain = false
   #tellClosed!: () => void
   #tellFailed!: (error: Error) => void
@@ -137,9 +138,14 @@ export class EmbeddedNode {
   }
 
   async #close(): Promise<void> {
-    await this.db.close()
-    await this.#stop()
-    if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
+    try {
+      await this.db.close()
+      await this.#stop()
+      if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
+    } finally {
+      // On a broken disk the shutdown may fail, too.
+      if (this.#failure !== null) this.#tellFailed(this.#failure)
+    }
     this.#tellClosed()
   }
 
@@ -155,9 +161,8 @@ export class EmbeddedNode {
 
   #fail(reason: string): void {
     this.#logger.fatal({ reason }, 'this node cannot go on')
-    const failure = new KvorumError('ERR_KV_NODE_FAILED', reason)
-    this.#tellFailed(failure)
-    this.db.closeBecause(failure)
+    this.#failure ??= new KvorumError('ERR_KV_NODE_FAILED', reason)
+    this.db.closeBecause(this.#failure)
     void this.close().catch(() => undefined)
   }
 

@@ -49,6 +49,20 @@ t.test('a node that fails says why, also in its calls, and leaves the process ru
   await t.rejects(node.db.get('k'), { code: 'ERR_KV_CLOSED', message: /its node failed: .*ENOENT/ })
 })
 
+t.test('when closed rejects, another node can use the directory', async t => {
+  enterFolder(t)
+  await using node = await startNode({ dataDir: 'node' })
+  await node.db.put('kept', 'v')
+  renameSync('node', 'moved')
+  const restarted = node.closed.catch(() => {
+    renameSync('moved', 'node')
+    return startNode({ dataDir: 'node' })
+  })
+  const [, next] = await Promise.all([t.rejects(fillLogFile(node.db)), restarted])
+  await using again = next!
+  t.equal((await again.db.get('kept'))?.text(), 'v')
+})
+
 const WORKER = `
 import { startNode } from '${import.meta.resolve('@kvorum/embed')}'
 const flags = { 'listen-client-urls': 'http://' + process.env.ADDRESS, 'advertise-client-urls': 'http://127.0.0.1:1' }
