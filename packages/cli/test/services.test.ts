@@ -80,3 +80,13 @@ t.test('what makes no sense is refused', async t => {
     t.notOk(refused.calls.some(({ name }) => name === PUT))
   }
 })
+
+t.test('an instance that expires while it is changed does not become permanent', async t => {
+  const answers = {
+    [RANGE]: { kvs: [pair('services/web/a', stored({}), { lease: '7' })] },
+    [PUT]: new Error('etcdserver: key not found'),
+  }
+  const { status, err, calls } = await play('service register web a 10.0.0.7:80', { answers })
+  t.match({ status, err }, { status: 1, err: /has just expired/ })
+  t.equal(calls.length, 2)
+})

@@ -16,7 +16,7 @@ import {
   withHealthOf,
   type ServiceInstance,
 } from '@kvorum/model'
-import type { pb } from '@kvorum/protocol'
+import { ERRORS, type pb } from '@kvorum/protocol'
 import type { Command } from '../command.js'
 import { optionalCount, text } from '../flag.js'
 import { printKeyValueFields } from '../format/printer.js'
@@ -24,6 +24,7 @@ import { accepted, rejected, type Parsed } from '../parsed.js'
 import { defineVerb, NO_FLAGS } from './verb.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
+const PUT = 'etcdserverpb.KV/Put'
 const TITLES = ['SERVICE', 'ID', 'ADDRESS', 'HEALTH', 'ZONE', 'WEIGHT', 'TAGS']
 
 function rowOf({ key, value }: pb.KeyValue): string[][] {
@@ -129,10 +130,16 @@ function checkIn(flags: RegisterFlags): Parsed<ServiceInstance['check']> {
     : rejected(`--check must be tcp or a path such as /health, not "${flags.check}"`)
 }
 
+function explainExpiry(error: unknown): never {
+  const isGone = error instanceof Error && error.message.includes(ERRORS.keyNotFound.text)
+  throw isGone ? new Error('the instance has just expired or been removed, so it was not changed') : error
+}
+
 const register = defineVerb({
   name: 'service register',
   usage: '<service> <id> <host:port> [flags]',
   summary: 'Registers an instance of a service, or changes it.',
+  details: 'A new instance is permanent. One that has a time to live keeps it.',
   flags: REGISTER_FLAGS,
   rest: { least: 3, most: 3 },
   prepare: ({ rest: [service = '', id = '', address = ''], flags }) => {
@@ -153,10 +160,15 @@ const register = defineVerb({
     const problem = instanceProblem(instance)
     return problem === null ? accepted({ key: key.value, instance }) : rejected(problem)
   },
-  ask: async (connection, { key, instance }) => {
+  ask: async (connection, { key, instance }, io) => {
     const [before] = (await connection.call(RANGE, { key })).kvs
     const next = withHealthOf(instance, before === undefined ? null : decodeInstance(before.value))
-    return connection.call('etcdserverpb.KV/Put', { key, value: encodeInstance(next) })
+    const put = { key, value: encodeInstance(next) }
+    if (before === undefined || before.lease === 0n) return connection.call(PUT, put)
+    // Without its lease, the instance would stay after the program that renews it has ended.
+    const answer = await connection.call(PUT, { ...put, ignore_lease: true }).catch(explainExpiry)
+    io.say('The instance keeps its time to live. To make it permanent, deregister it first.')
+    return answer
   },
   simple: (out, _, { key }) => out.line(`${fromUtf8(key).slice(SERVICES.length)} is registered`),
 })

@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:http'
 import t, { type Test } from 'tap'
 import { connect } from '@kvorum/client'
 import { Cluster, freePorts } from './cluster.js'
+import { kvorum } from './program.js'
 import type { ServerProcess } from './serverProcess.js'
 import { holds } from './until.js'
 
@@ -185,4 +186,20 @@ t.test('what cannot be checked is not registered', async t => {
   await t.rejects(db.register('web', { address }, { check: { kind: 'tcp', timeout: 0 } }), refused(/timeout/))
   await t.rejects(db.namespace('n/').register('web', { address }, { check }), refused(/namespace/))
   t.equal(await db.count({ all: true }), 0)
+})
+
+t.test('an instance that is changed with the command keeps its time to live', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1 })
+  const env = { KVORUM_ENDPOINTS: cluster.endpoints.join() }
+  await using db = await connect({ endpoints: cluster.endpoints })
+  const url = `${cluster.nodes[0]!.plan.clientUrl}/services/web/a`
+  await fetch(`${url}?ttl=600`, { method: 'PUT', body: JSON.stringify({ address: `${HOST}:1` }) })
+  const { lease } = (await db.get('services/web/a'))!
+  const register = () => kvorum(['service', 'register', 'web', 'a', `${HOST}:1`, '--weight=3'], { env })
+  t.match(await register(), { status: 0, stderr: /keeps its time to live/ })
+  t.match((await db.get('services/web/a'))?.text(), '"Weight":3')
+  t.ok((await fetch(url, { method: 'POST' })).ok, 'heartbeats are still accepted')
+  await db.revokeLease(lease)
+  t.equal(await db.get('services/web/a'), null, 'it ends with its lease')
+  t.strictSame(await register(), { status: 0, stdout: 'web/a is registered\n', stderr: '' })
 })
