@@ -49,7 +49,9 @@ async function signedIn(t: Test, { endpoints }: Cluster): Promise<Place> {
   await first.users.add('root', { password: ROOT.password, roles: ['root'] })
   await first.users.enable()
   const options = { endpoints, auth: ROOT, timeoutMs: 30_000 }
-  const [db, raw] = [await connect(options), new RawClient(options)]
+  const db = await connect(options)
+  // The timeouts of fillHeaderTables have to reach the members as they are.
+  const raw = new RawClient({ ...options, attemptTimeoutMs: 600_000 })
   t.teardown(() => Promise.all([db.close(), raw.close()]))
   return { db, raw, options, url: endpoints[0]!, headers: {}, signal: new AbortController().signal }
 }
@@ -72,6 +74,25 @@ async function repeat(
       while (next < REPEATS) await chore(place, `${name.toLowerCase()}-${round}-${next++}`)
     }
     await Promise.all(Array.from({ length: lanes }, lane))
+  }
+}
+
+/** An HTTP/2 header table holds 4 KiB, and a timeout takes 50 bytes of it. */
+const TIMEOUTS_TO_FILL = 100
+let newTimeoutMs = 30_000
+
+/**
+ * Each connection's header table keeps the timeouts that it has seen, so it would look like a leak until it is full. Even then
+ * it gains objects when short headers replace long ones. Afterwards, those of the long-lived clients hold the same number.
+ */
+async function fillHeaderTables({ db, raw }: Place, { endpoints }: Cluster): Promise<void> {
+  for (let count = 0; count < TIMEOUTS_TO_FILL; count++) {
+    const options = { timeoutMs: (newTimeoutMs += 100) }
+    for (const endpoint of endpoints) {
+      await db.status(endpoint, options)
+      // A raw client takes the members in turn.
+      await raw.call('etcdserverpb.Maintenance/Status', {}, options)
+    }
   }
 }
 
@@ -125,11 +146,13 @@ t.test('members and a client remember nothing of finished work', { timeout: 900_
   const plantedLeak: object[] = []
   Object.assign(globalThis, { plantedLeak })
   const planted: Chore = async () => plantedLeak.push({})
+  await fillHeaderTables(place, cluster)
   for (const round of ROUNDS) {
     place.headers['authorization'] = `Bearer ${await tokenFrom(place.url)}`
     await repeat(place, { planted, ...CLIENT_CHORES, ...HTTP_CHORES }, 4, round)
     await repeat(place, OPERATOR_CHORES, 1, round)
     await tidyUp(place)
+    await fillHeaderTables(place, cluster)
     await untilStored(place, cluster)
     await saveHeaps(cluster, round)
   }
