@@ -2,9 +2,11 @@ import { EMPTY } from '@kvorum/model'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { checkNames } from '../optionNames.js'
+import type { CallOptions } from '../options.js'
 import { nextChange } from './changes.js'
 import { lockAt, type Lock } from './lock.js'
 import { folderOf, takePlace, type PlaceOptions } from './place.js'
+import { UNTIL_ANSWERED } from './untilAnswered.js'
 
 /** A barrier: `passed` blocks while at least one client holds it. */
 export class Barrier {
@@ -28,8 +30,8 @@ export class Barrier {
   async passed(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     checkNames('wait', options)
     const prefix = this.#folder
-    for (;;) {
-      const { count, revision } = await this.#db.range({ prefix }, { ...options, countOnly: true })
+    for (let call: CallOptions = options; ; call = { ...options, ...UNTIL_ANSWERED }) {
+      const { count, revision } = await this.#db.range({ prefix }, { ...call, countOnly: true })
       if (count === 0) return
       await nextChange(this.#db, { prefix }, revision + 1, options.signal, 'delete')
     }

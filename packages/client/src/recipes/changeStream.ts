@@ -9,6 +9,7 @@ import { checkNames } from '../optionNames.js'
 import type { WatchBatch, WatchEvent } from '../watch.js'
 import { takeLock, type Lock, type LockOptions } from './lock.js'
 import { again, folderOf } from './place.js'
+import { UNTIL_ANSWERED } from './untilAnswered.js'
 import { untilClosed } from './untilClosed.js'
 
 export interface ChangeStreamOptions {
@@ -125,11 +126,11 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
 
   /** All keys as they stand. Only the last batch counts as done: a reader that stops before it gets them all again. */
   async *#existing(reading: Reading): AsyncGenerator<ChangeBatch, number, undefined> {
-    const { signal } = reading
-    const { revision } = await this.#db.range(this.#position, { signal })
+    const call = { signal: reading.signal, ...UNTIL_ANSWERED }
+    const { revision } = await this.#db.range(this.#position, call)
     if (revision < Math.max(reading.handedOut, reading.marked)) await forgetPositions(reading)
     let events: WatchEvent[] = []
-    for await (const entry of this.#db.entries(this.#keys, { revision, signal })) {
+    for await (const entry of this.#db.entries(this.#keys, { revision, ...call })) {
       if (this.#isOwn(entry)) continue
       if (events.length === BATCH_EVENTS) {
         yield this.#batch(reading, { revision, events }, 'keys')

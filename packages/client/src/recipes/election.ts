@@ -5,11 +5,13 @@ import { KvorumError } from '../error.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
 import { checkNames } from '../optionNames.js'
+import type { CallOptions } from '../options.js'
 import { compare, op, type Operation } from '../txn.js'
 import { nextChange } from './changes.js'
 import { inTurn, Lock } from './lock.js'
 import { OneAtATime } from './oneAtATime.js'
 import { again, folderOf, type PlaceOptions } from './place.js'
+import { UNTIL_ANSWERED } from './untilAnswered.js'
 
 /**
  * Held by the winner of an election. It is a lock whose key stores the value that the leader publishes. Call `release`
@@ -83,8 +85,8 @@ export async function* leadersOf(
   checkNames('view', options)
   const prefix = folderOf('the name of an election', name)
   let told: Entry | null = null
-  for (;;) {
-    const { entries, revision } = await db.range({ prefix }, { ...FIRST, ...options })
+  for (let call: CallOptions = options; ; call = { ...options, ...UNTIL_ANSWERED }) {
+    const { entries, revision } = await db.range({ prefix }, { ...FIRST, ...call })
     const [leader] = entries
     if (leader !== undefined && !isSame(leader, told)) {
       told = leader

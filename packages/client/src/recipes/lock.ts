@@ -10,6 +10,7 @@ import { nextChange } from './changes.js'
 import { untilFewer } from './departures.js'
 import { nearTheFront } from './localLine.js'
 import { confirmPlace, folderOf, takePlace, type Place, type PlaceOptions } from './place.js'
+import { UNTIL_ANSWERED } from './untilAnswered.js'
 import { revoke } from './revoke.js'
 
 export type LockOptions = PlaceOptions
@@ -107,6 +108,7 @@ async function untilTurn(
         limit,
         keysOnly,
         signal,
+        ...UNTIL_ANSWERED,
       },
     )
     const [own = null, ...before] = line.entries

@@ -4,7 +4,9 @@ import { KvorumError } from '../error.js'
 import { ownKeys, type Keys } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { checkNames } from '../optionNames.js'
+import type { CallOptions } from '../options.js'
 import type { WatchEvent } from '../watch.js'
+import { UNTIL_ANSWERED } from './untilAnswered.js'
 
 export interface ViewOptions {
   /** Ends the iteration; the iterator then rejects with the signal's reason. */
@@ -22,11 +24,11 @@ export async function* viewOf(
 ): AsyncGenerator<readonly Entry[], void, undefined> {
   checkNames('view', options)
   const keys = ownKeys(given)
-  for (;;) {
-    const { revision } = await db.range(keys, { ...options, countOnly: true })
+  for (let call: CallOptions = options; ; call = { ...options, ...UNTIL_ANSWERED }) {
+    const { revision } = await db.range(keys, { ...call, countOnly: true })
     let known: Entry[] = []
     try {
-      for await (const entry of db.entries(keys, { ...options, revision })) known.push(entry)
+      for await (const entry of db.entries(keys, { ...call, revision })) known.push(entry)
       yield [...known]
       const changes = db.watchAfterRead(keys, { ...options, from: revision + 1 })
       for await (const { events } of changes.batches()) {

@@ -1,0 +1,135 @@
+import t, { type Test } from 'tap'
+import type { KvorumError } from '@kvorum/client'
+import { simulate, type Simulation } from '@kvorum/testing'
+
+/** A wait that is woken reads its keys again. An outage may begin at any moment around that. */
+
+const DELAYS_MS = Array.from({ length: 24 }, (_, step) => step / 2)
+/** Longer than a call is retried, and shorter than `TTL`. */
+const OUTAGE_MS = 20_000
+const TTL = 120
+
+/** Prepares a wait. `wakeUp` is called once the wait is under way; without it, the wait needs no help. */
+type Scenario = (simulation: Simulation) => Promise<{
+  readonly waiting: () => Promise<unknown>
+  readonly wakeUp?: () => Promise<unknown>
+}>
+
+async function outage({ faults, clock }: Simulation, afterMs: number): Promise<void> {
+  await clock.sleep(afterMs)
+  faults.crash('node-1')
+  await clock.sleep(OUTAGE_MS)
+  faults.heal()
+}
+
+async function outlastsOutage(t: Test, scenario: Scenario, expected: unknown): Promise<void> {
+  for (const afterMs of DELAYS_MS) {
+    const { value } = await simulate({ seed: 1, nodes: 1 }, async simulation => {
+      const { waiting, wakeUp } = await scenario(simulation)
+      const result = waiting().catch((error: unknown) => error)
+      if (wakeUp !== undefined) await simulation.clock.sleep(1_000)
+      await Promise.all([wakeUp?.(), outage(simulation, afterMs)])
+      return result
+    })
+    t.strictSame(value, expected, `the outage begins after ${afterMs} ms`)
+  }
+}
+
+const LONG = { timeoutMs: 2 * OUTAGE_MS, retry: { attemptsMax: Infinity } }
+
+t.test('a view whose history was compacted outlasts an outage', t =>
+  outlastsOutage(
+    t,
+    async ({ db }) => {
+      const view = db.view({ prefix: 'a/' })
+      await view.next()
+      await db.put('a/1', '')
+      await db.compact((await db.put('a/2', '')).revision)
+      return { waiting: async () => (await view.next()).value?.map(({ name }) => name) }
+    },
+    ['a/1', 'a/2'],
+  ),
+)
+
+t.test('leaders outlasts an outage', t =>
+  outlastsOutage(
+    t,
+    async ({ db, connect }) => {
+      const { key } = await db.campaign('e', 'first', { ttl: TTL })
+      const leaders = connect().leaders('e')
+      await leaders.next()
+      return {
+        waiting: async () => (await leaders.next()).value?.text(),
+        wakeUp: () => db.put(key, 'second', LONG),
+      }
+    },
+    'second',
+  ),
+)
+
+t.test('a wait at a barrier outlasts an outage', t =>
+  outlastsOutage(
+    t,
+    async ({ db, connect }) => {
+      const { key } = await db.barrier('b').hold({ ttl: TTL })
+      return { waiting: () => connect().barrier('b').passed(), wakeUp: () => db.delete(key, LONG) }
+    },
+    undefined,
+  ),
+)
+
+t.test('a wait for a lock outlasts an outage that its lease survives', t =>
+  outlastsOutage(
+    t,
+    async ({ db, connect }) => {
+      const { key } = await db.lock('l', { ttl: TTL })
+      return {
+        waiting: async () => (await connect().lock('l', { ttl: TTL })).signal.aborted,
+        wakeUp: () => db.delete(key, LONG),
+      }
+    },
+    false,
+  ),
+)
+
+t.test('a change stream whose history was compacted outlasts an outage that its lease survives', t =>
+  outlastsOutage(
+    t,
+    async ({ db }) => {
+      const batches = db.changeStream('s', { prefix: 'a/' }, { ttl: TTL })[Symbol.asyncIterator]()
+      await batches.next()
+      await db.put('a/1', '')
+      await db.compact((await db.put('a/2', '')).revision)
+      return { waiting: async () => (await batches.next()).value?.events.map(({ entry }) => entry.name) }
+    },
+    ['a/1', 'a/2'],
+  ),
+)
+
+t.test('a wait that begins during an outage fails like any other call', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db, faults }) => {
+    faults.crash('node-1')
+    const waits: Promise<unknown>[] = [db.view('k').next(), db.leaders('e').next(), db.barrier('b').passed()]
+    await Promise.all(waits.map(wait => t.rejects(wait, { code: 'ERR_KV_NOT_CONNECTED' })))
+  })
+})
+
+t.test('a wait for a lock ends when its lease is lost', async t => {
+  const outcomes = new Set<unknown>()
+  for (const afterMs of DELAYS_MS) {
+    await simulate({ seed: 1, nodes: 1 }, async ({ db, connect, clock, faults }) => {
+      const { key } = await db.lock('l')
+      const waiting = connect().lock('l', { ttl: 30 })
+      await clock.sleep(1_000)
+      clock.timer(afterMs, () => faults.crash('node-1'))
+      db.delete(key).catch(() => undefined)
+      outcomes.add(
+        await waiting.then(
+          () => 'acquired',
+          ({ code }: KvorumError) => code,
+        ),
+      )
+    })
+  }
+  t.strictSame([...outcomes], ['ERR_KV_LEASE_LOST', 'acquired'])
+})
