@@ -153,7 +153,7 @@ t.test('header blocks that need a dynamic table, or lie, are refused', async t =
   t.throws(() => decodeHead(Buffer.from([0x80 | 62])), /dynamic table/)
   t.throws(() => decodeHead(Buffer.from([0x00, 0x05, 0x61])), /truncated/)
   t.throws(() => decodeHead(Buffer.from([0x3f, 0xe1, 0x1f])), /table size/)
-  t.throws(() => decodeHead(Buffer.from([0x00, 0x81, 0x00, 0x00])), /code word/)
+  t.throws(() => decodeHead(Buffer.from([0x00, 0x81, 0x00, 0x00])), /invalid Huffman padding/)
   t.match(decodeHead(Buffer.from([0x88])), { httpStatus: '200', grpcStatus: null })
 })
 

@@ -8,8 +8,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
-          description: Start the member again, or replace it. The cluster serves while a majority of the members runs.
+          summary: '{{ $labels.instance }} is not responding'
+          description: Start the member again, or replace it. The cluster serves while a majority of the members are running.
 
       - alert: KvorumNoLeader
         expr: etcd_server_has_leader{job=~".*kvorum.*"} == 0
@@ -17,7 +17,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has no leader'
-          description: It serves no writes and no linearizable reads. Check that a majority of the members runs, and the network between them.
+          description: It serves no writes and no linearizable reads. Check that a majority of the members are running, and check the network between them.
 
       - alert: KvorumNotReady
         expr: kvorum_ready{job=~".*kvorum.*"} == 0
@@ -25,7 +25,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is not ready to serve'
-          description: Its path /readyz?verbose on the client port names the reason.
+          description: GET /readyz?verbose on its client port shows the reason.
 
       # Members are scraped at different moments, so each is compared with where the others were a minute ago. The offset
       # must be at least the scrape interval. A member without all shards is left out: its revision follows only its own.
@@ -38,23 +38,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is more than a minute and {{ $value }} revisions behind'
-          description: Its replicas do not keep up. Check its disk, its CPU, and the network to the other members.
+          description: Its replicas are not keeping up. Check its disk, its CPU, and the network to the other members.
 
       - alert: KvorumBackupOld
         expr: time() - kvorum_backup_last_timestamp_seconds{job=~".*kvorum.*"} > 86400
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has made no backup for a day'
-          description: Its log says why (--backup-dirs).
+          summary: '{{ $labels.instance }} has not made a backup for a day'
+          description: See its log for the reason (--backup-dirs).
 
       - alert: KvorumManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*kvorum.*"}[15m]) > 4
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} saw {{ $value | humanize }} changes of leader in 15 minutes'
-          description: Connections break, or the network, disks or CPUs are too slow for the election timeout.
+          summary: '{{ $labels.instance }} saw {{ $value | humanize }} leader changes in 15 minutes'
+          description: Connections are dropping, or the network, disks or CPUs are too slow for the election timeout.
 
       - alert: KvorumSlowDisk
         expr: >-
@@ -127,15 +127,15 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} does not reach the member {{ $labels.Remote }}'
-          description: Another member passes their messages on. Check the network between the two.
+          summary: '{{ $labels.instance }} cannot reach the member {{ $labels.Remote }}'
+          description: Another member is relaying their messages. Check the network between the two.
 
       - alert: KvorumBusyProcess
         expr: kvorum_event_loop_delay_seconds{job=~".*kvorum.*", quantile="0.99"} > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} takes up work {{ $value | humanizeDuration }} late'
+          summary: 'The event loop of {{ $labels.instance }} is delayed by {{ $value | humanizeDuration }}'
           description: The process needs more CPU time.
 
       - alert: KvorumFailedWrites
@@ -152,18 +152,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors open'
-          description: Clients may not close their connections. Raise the limit with `ulimit -n`, or LimitNOFILE in the systemd unit.
+          description: Clients may not be closing their connections. Raise the limit with `ulimit -n`, or LimitNOFILE in the systemd unit.
 
       - alert: KvorumCertificateExpires
         expr: kvorum_tls_certificate_not_after_seconds{job=~".*kvorum.*"} - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: 'A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          description: Replace the file. The member reads it again by itself.
+          description: Replace the file. The member reloads it automatically.
 
       - alert: KvorumCertificateNotReplaced
         expr: increase(kvorum_tls_reload_failures_total{job=~".*kvorum.*"}[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot use its new certificate'
-          description: It goes on with the old one. Its log says what is wrong with the files.
+          description: It keeps using the old one. See its log for what is wrong with the files.

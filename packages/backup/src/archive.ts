@@ -33,7 +33,7 @@ export function chainEndingAt(pieces: readonly Piece[], end: number): readonly P
 }
 
 const missingBefore = ({ number }: Piece): string =>
-  `Number ${number - 1} of the backup is missing: ${noteNameOf({ number: number - 1 })} is not there, or is damaged.`
+  `File number ${number - 1} of the backup is missing: ${noteNameOf({ number: number - 1 })} does not exist or is damaged.`
 
 /** Why the revisions just before those of a full file cannot be restored. */
 function notCovered(pieces: readonly Piece[], full: Piece): string {

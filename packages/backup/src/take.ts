@@ -146,7 +146,7 @@ function checkHistory(taking: Taking, last: Piece | undefined, { whole, fingerpr
   const found = notedAs(taking, fingerprints.since)
   if (whole || !last?.fingerprint || found.length === 0 || found.includes(last.fingerprint)) return
   throw new BackupError(
-    `Revision ${last.revision} of this cluster is not the one in ${fileNameOf(last)}: the cluster was restored or recreated since. Use another directory than ${taking.place.name}.`,
+    `Revision ${last.revision} of this cluster is not the one in ${fileNameOf(last)}: the cluster was restored or recreated since. Use a directory other than ${taking.place.name}.`,
   )
 }
 
@@ -207,5 +207,5 @@ async function readAgain({ place, disguise }: Taking, name: string): Promise<str
     await stored.close()
   }
   await place.remove(name)
-  throw new BackupError(`${name} was damaged on its way to ${place.name}. Try again.`)
+  throw new BackupError(`${name} was damaged while it was being copied to ${place.name}. Try again.`)
 }

@@ -137,7 +137,7 @@ t.test('what was damaged on its way is not kept', async t => {
   const { path, cluster, take } = rig(t)
   cluster.content = Buffer.concat([cluster.content.subarray(0, -1), Buffer.of(0)])
   cluster.content[5]! ^= 1
-  await t.rejects(take(), /000001-full.db was damaged on its way to /)
+  await t.rejects(take(), /000001-full.db was damaged while it was being copied to /)
   t.notOk(readdirSync(path).some(name => name.startsWith('000001')))
 })
 
@@ -163,7 +163,7 @@ t.test('what is missing or was changed is named', async t => {
   t.match((await inventoryOf(place)).flaws, [{ problem: /000002.json in .* is damaged, or was changed/ }])
   rmSync(join(path, '000002.json'))
   const pieces = await piecesIn(place)
-  t.throws(() => chainTo(pieces, 30), /Number 2 of the backup is missing: 000002.json/)
+  t.throws(() => chainTo(pieces, 30), /File number 2 of the backup is missing: 000002.json/)
   t.equal(chainTo(pieces, 10).length, 1)
 })
 
@@ -338,7 +338,7 @@ t.test('changes after a missing file are not counted among the revisions that ca
   Object.assign(cluster, { revision: 40, compacted: 25 })
   await take({ full: true })
   const pieces = (await piecesIn(place)).filter(({ number }) => number !== 2)
-  t.throws(() => chainTo(pieces, 22), /Number 2 of the backup is missing/)
+  t.throws(() => chainTo(pieces, 22), /File number 2 of the backup is missing/)
   t.strictSame(stretchesOf(pieces), [
     { first: 1, last: 10 },
     { first: 25, last: 40 },

@@ -88,7 +88,7 @@ const isOverBound = (error: unknown, { responseBytesMax: max }: ConnectOptions):
 
 function tooLarge(cause: KvorumError, { responseBytesMax }: ConnectOptions): KvorumError {
   const { code, grpcStatus, outcome } = cause
-  const message = `the answer is larger than --max-recv-bytes=${responseBytesMax}`
+  const message = `the response is larger than --max-recv-bytes=${responseBytesMax}`
   return new KvorumError(code, message, { grpcStatus, outcome, cause })
 }
 

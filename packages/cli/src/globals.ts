@@ -27,8 +27,8 @@ export const GLOBALS = {
     'Time without an answer to a keep-alive before the connection is closed.',
     5000,
   ),
-  'max-request-bytes': count('bytes', 'Maximum size of a request; 0: as the servers allow.'),
-  'max-recv-bytes': count('bytes', 'Maximum size of an answer; 0: no limit.'),
+  'max-request-bytes': count('bytes', "Maximum size of a request; 0: the servers' limit."),
+  'max-recv-bytes': count('bytes', 'Maximum size of a response; 0: no limit.'),
   'write-out': choice<Format>(
     { simple: 'simple', json: 'json', table: 'table', fields: 'fields', protobuf: 'protobuf' },
     'simple',

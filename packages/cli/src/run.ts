@@ -135,9 +135,9 @@ const codeOf = (error: unknown): unknown =>
 /** What a KvorumError says of a write; its class is loaded only where a client is. */
 function effectOf(error: unknown): string | undefined {
   const outcome = error instanceof Error && 'outcome' in error ? error.outcome : undefined
-  if (outcome === 'applied') return 'The write was carried out; only the answer was lost.'
+  if (outcome === 'applied') return 'The write was applied; only the response was lost.'
   return outcome === 'unknown'
-    ? 'The write may have been carried out, or may still be. Check before you repeat it.'
+    ? 'The write may have been applied, or may still be. Check before you retry it.'
     : undefined
 }
 

@@ -464,9 +464,9 @@ t.test('a write that fails says what became of it, where that matters', async t 
   t.equal((await failed('notApplied')).err, 'Error: timed out')
   t.match(await failed('unknown'), {
     status: 1,
-    err: /^Error: timed out\nThe write may have been carried out, or may still be/,
+    err: /^Error: timed out\nThe write may have been applied, or may still be/,
   })
-  t.match((await failed('applied')).err, /The write was carried out/)
+  t.match((await failed('applied')).err, /The write was applied/)
 })
 
 t.test('a large answer in JSON is printed in pieces, because strings have a maximum length', async t => {

@@ -108,7 +108,7 @@ t.test('shard merge', async t => {
 t.test('shard split', async t => {
   t.match(await play('shard split --at m', { answers: { [SPLIT]: { right: '4' } } }), {
     status: 0,
-    out: 'The keys from "m" on move to shard 4\n',
+    out: 'Keys from "m" onward move to shard 4\n',
     calls: [{ name: SPLIT, request: { at: Buffer.from('m'), shard: 0 } }],
   })
   t.match((await play('shard split --at m --shard 3')).calls, [{ request: { shard: 3 } }])
@@ -129,7 +129,7 @@ t.test('shard split', async t => {
 t.test('shard move and transfer take names and ids', async t => {
   t.match(await play('shard move 1 --from b --to c', { answers }), {
     status: 0,
-    out: 'A replica of shard 1 moves from b to c; kvorum shard list shows the progress\n',
+    out: 'A replica of shard 1 is moving from b to c; kvorum shard list shows the progress\n',
     calls: [{ name: LIST }, { name: MOVE, request: { shard: 1, from_id: 11n, to_id: 12n } }],
   })
   t.match(await play('shard transfer 1 --to b', { answers }), {
@@ -198,7 +198,7 @@ t.test('shard plan', async t => {
   t.equal(
     (await play('shard plan', { answers: busy })).out,
     lines(
-      'shard 1: move a replica from a to b, because the member has been away for too long',
+      'shard 1: move a replica from a to b, because the member has been down for too long',
       'shard 2: add a replica to b, because the shard has too few replicas',
       'shard 2: remove a replica from b, because the shard has too many replicas',
       'shard 3: move the leadership from b to a, because the member leads more shards than others',

@@ -215,7 +215,7 @@ export class Endpoints {
   async useReachable(found: readonly Found[]): Promise<void> {
     const isConnected = found.some(one => this.#known(one)?.state === connectivityState.READY)
     if (!isConnected && !(await this.#isReached(found)))
-      throw notConnected('none of the addresses that the members list can be reached')
+      throw notConnected('none of the addresses in the member list can be reached')
     this.use(found)
   }
 

@@ -237,7 +237,7 @@ t.test('a logger hears of what cannot be followed', async t => {
   })
   t.teardown(() => db.close())
   await until(
-    () => heard.includes('the members could not be followed'),
+    () => heard.includes('the member list could not be refreshed'),
     'a warning',
     10_000,
     () => db.get('k'),

@@ -38,7 +38,11 @@ t.test('members: what is wrong with each', async t => {
 t.test('a member of an older release is not taken for a silent one', async t => {
   const report = reportOf({ b: null })
   const [a, b, c] = report.members
-  const older = { ...b!, silence: 'it runs an older release, which tells nothing', isOlder: true as const }
+  const older = {
+    ...b!,
+    silence: 'it runs an older release, which does not report its status',
+    isOlder: true as const,
+  }
   const peers = ['1', '2', '3'].map(id => ({ id, isConnected: true }))
   const members = [
     { ...a!, report: { ...a!.report!, peers } },
@@ -48,7 +52,7 @@ t.test('a member of an older release is not taken for a silent one', async t => 
   t.equal(stateOf(older, report, true), 'unknown')
   t.equal(linkBetween(members[0]!, older), 'connected')
   const { text } = verdictOf({ ...report, members }, [])
-  t.equal(text, '2 of 3 members serve, 1 of an older release tells nothing')
+  t.equal(text, '2 of 3 members serve, no status from 1 on an older release')
 })
 
 t.test('links: both ends count, and of a silent member the other one', async t => {

@@ -34,7 +34,7 @@ t.test('refusals: what the page does about each', async t => {
   t.equal(refusalOf(410, '{"code":"compacted","title":"x"}').kind, 'compacted')
   t.equal(refusalOf(503, gateway('etcdserver: no leader')).message, 'No leader.')
   t.equal(refusalOf(400, '{"title":"A","detail":"b","next":"C."}').message, 'A: b. C.')
-  t.equal(refusalOf(502, '<html>'.repeat(100)).message, 'The server answered with status 502.')
+  t.equal(refusalOf(502, '<html>'.repeat(100)).message, 'The server responded with status 502.')
 })
 
 t.test('addresses of views', async t => {

@@ -160,7 +160,7 @@ export class EmbeddedNode {
   }
 
   #fail(reason: string): void {
-    this.#logger.fatal({ reason }, 'this node cannot go on')
+    this.#logger.fatal({ reason }, 'this node is stopping after a fatal error')
     this.#failure ??= new KvorumError('ERR_KV_NODE_FAILED', reason)
     this.db.closeBecause(this.#failure)
     void this.close().catch(() => undefined)
@@ -169,7 +169,7 @@ export class EmbeddedNode {
   /** It is mended by another start; calls wait for that. */
   #startAgain(reason: string): void {
     if (this.#ending !== null || this.#stoppingToStartAgain) return
-    this.#logger.error({ reason }, 'this node stops and starts again')
+    this.#logger.error({ reason }, 'this node is restarting')
     this.#stoppingToStartAgain = true
     void this.#stop()
       .finally(() => (this.#stoppingToStartAgain = false))

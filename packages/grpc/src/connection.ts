@@ -122,7 +122,7 @@ export class Connection implements CallOwner, FrameSink {
     this.#earliestDeadline = Infinity
     for (const [, call] of this.#calls.entries()) {
       if (call.deadline > now) this.#earliestDeadline = Math.min(this.#earliestDeadline, call.deadline)
-      else call.fail({ code: STATUS.deadlineExceeded, details: 'the deadline of the call has passed' })
+      else call.fail({ code: STATUS.deadlineExceeded, details: 'deadline exceeded' })
     }
   }
 
@@ -238,7 +238,7 @@ export class Connection implements CallOwner, FrameSink {
 
   #countReset(): void {
     if (!this.#resets.spend(this.#now))
-      throw new ConnectionError(CODE.enhanceYourCalm, 'too many calls were begun and given up')
+      throw new ConnectionError(CODE.enhanceYourCalm, 'too many streams were opened and reset')
   }
 
   // --- what comes
@@ -256,7 +256,7 @@ export class Connection implements CallOwner, FrameSink {
     }
     // Messages are bounded by themselves; the rest are answers to frames that cost the client nothing.
     if (this.sending.unread > this.#limits.unreadBytesMax)
-      this.close(CODE.enhanceYourCalm, 'too many answers have not been read')
+      this.close(CODE.enhanceYourCalm, 'too many unread responses')
     else if (this.#callsInARow >= CALLS_IN_A_ROW) this.#giveWay()
   }
 
@@ -269,10 +269,7 @@ export class Connection implements CallOwner, FrameSink {
   #readPreface(chunk: Buffer): number {
     const length = Math.min(chunk.length, PREFACE.length - this.#greeted)
     if (PREFACE.compare(chunk, 0, length, this.#greeted, this.#greeted + length) !== 0)
-      throw new ConnectionError(
-        CODE.protocolError,
-        'this port speaks HTTP/2 and HTTP/1.1, and this is neither',
-      )
+      throw new ConnectionError(CODE.protocolError, 'this port only accepts HTTP/2 and HTTP/1.1')
     this.#greeted += length
     if (this.#greeted === PREFACE.length) this.#state = 'settings'
     return length
@@ -280,7 +277,7 @@ export class Connection implements CallOwner, FrameSink {
 
   frame(type: number, flags: number, stream: number, bytes: Buffer, start: number, end: number): void {
     if (this.#state === 'closed') return
-    if (this.#block !== null && type !== FRAME.continuation) throw broken('a header block was not finished')
+    if (this.#block !== null && type !== FRAME.continuation) throw broken('expected a CONTINUATION frame')
     if (this.#state === 'settings') {
       if (type !== FRAME.settings || (flags & FLAG.ack) !== 0)
         throw broken('the first frame was not SETTINGS')
@@ -304,11 +301,11 @@ export class Connection implements CallOwner, FrameSink {
       case FRAME.pushPromise:
         throw broken('a client cannot push')
       case FRAME.priority:
-        if (stream === 0) throw broken('PRIORITY of no call')
+        if (stream === 0) throw broken('PRIORITY frame on stream 0')
         if (end - start !== 5) throw sizeError('PRIORITY')
         return this.#countEmpty()
       case FRAME.goAway:
-        if (stream !== 0) throw broken('GOAWAY of a call')
+        if (stream !== 0) throw broken('GOAWAY frame on a stream other than 0')
         if (end - start < 8) throw sizeError('GOAWAY')
         // The client makes no more calls. It closes the connection when it has the answers to those that it has made.
         return this.#countEmpty()
@@ -319,7 +316,7 @@ export class Connection implements CallOwner, FrameSink {
 
   #countEmpty(): void {
     if (++this.#emptyFrames > this.#limits.emptyFramesMax)
-      throw new ConnectionError(CODE.enhanceYourCalm, 'too many frames that say nothing')
+      throw new ConnectionError(CODE.enhanceYourCalm, 'too many empty frames')
   }
 
   #countLateEnd(): void {
@@ -362,7 +359,7 @@ export class Connection implements CallOwner, FrameSink {
   #halfClosed(call: Call): void {
     call.remoteOver = true
     if (call.reader.held > 0)
-      return call.fail({ code: STATUS.internal, details: 'the last message is not whole' })
+      return call.fail({ code: STATUS.internal, details: 'the last message is truncated' })
     call.kept = 0
     if (this.#countHeld(call)) call.receivedEnd()
   }
@@ -371,12 +368,12 @@ export class Connection implements CallOwner, FrameSink {
   #callOf(id: number): Call | undefined {
     const call = id % 2 === 0 ? undefined : this.#calls.get(orderOf(id))
     if (call === undefined && (id > this.#lastCall || id % 2 === 0))
-      throw broken(`a frame of call ${id}, which was never begun`)
+      throw broken(`frame on idle stream ${id}`)
     return call
   }
 
   #headers(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
-    if (id % 2 === 0) throw broken(`HEADERS of stream ${id}, which no client begins`)
+    if (id % 2 === 0) throw broken(`HEADERS on stream ${id}, which a client cannot open`)
     let from = start
     let to = end
     if ((flags & FLAG.padded) !== 0) {
@@ -384,7 +381,7 @@ export class Connection implements CallOwner, FrameSink {
       from++
     }
     if ((flags & FLAG.priority) !== 0) from += 5
-    if (from > to) throw broken('HEADERS that are too short')
+    if (from > to) throw broken('HEADERS frame is too short')
     const endStream = (flags & FLAG.endStream) !== 0
     if ((flags & FLAG.endHeaders) !== 0) return this.#begin(id, endStream, this.#heads.read(bytes, from, to))
     this.#block = new HeaderBlock(id, endStream)
@@ -393,7 +390,7 @@ export class Connection implements CallOwner, FrameSink {
 
   #continuation(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     const block = this.#block
-    if (block === null || block.stream !== id) throw broken('CONTINUATION of nothing')
+    if (block === null || block.stream !== id) throw broken('unexpected CONTINUATION frame')
     this.#addToBlock(block, bytes.subarray(start, end))
     if ((flags & FLAG.endHeaders) === 0) return
     this.#block = null
@@ -402,7 +399,7 @@ export class Connection implements CallOwner, FrameSink {
   }
 
   #addToBlock(block: HeaderBlock, part: Uint8Array): void {
-    if (!block.add(part)) throw new ConnectionError(CODE.enhanceYourCalm, 'a header block that is too long')
+    if (!block.add(part)) throw new ConnectionError(CODE.enhanceYourCalm, 'header block is too large')
   }
 
   #begin(id: number, endStream: boolean, head: Head | null): void {
@@ -489,7 +486,7 @@ export class Connection implements CallOwner, FrameSink {
   }
 
   #settings(flags: number, stream: number, bytes: Buffer, start: number, end: number): void {
-    if (stream !== 0) throw broken('SETTINGS of a call')
+    if (stream !== 0) throw broken('SETTINGS frame on a stream other than 0')
     if ((flags & FLAG.ack) !== 0) {
       if (end !== start) throw sizeError('SETTINGS')
       return this.#countEmpty()
@@ -502,17 +499,17 @@ export class Connection implements CallOwner, FrameSink {
 
   #set(id: number, value: number): void {
     if (id === SETTING.headerTableSize) this.sending.heads.limitTable(value)
-    if (id === SETTING.enablePush && value > 1) throw broken('a setting that is neither on nor off')
+    if (id === SETTING.enablePush && value > 1) throw broken('SETTINGS_ENABLE_PUSH must be 0 or 1')
     if (id === SETTING.maxFrameSize && (value < 16_384 || value > 16_777_215))
-      throw broken('a wrong size of frames')
+      throw broken('SETTINGS_MAX_FRAME_SIZE is out of range')
     if (id !== SETTING.initialWindowSize) return
     if (value > WINDOW_MAX)
-      throw new ConnectionError(CODE.flowControlError, 'a window of more than 2^31 bytes')
+      throw new ConnectionError(CODE.flowControlError, 'flow control window is too large')
     this.sending.callWindowSet(value)
   }
 
   #pinged(flags: number, stream: number, bytes: Buffer, start: number, end: number): void {
-    if (stream !== 0) throw broken('PING of a call')
+    if (stream !== 0) throw broken('PING frame on a stream other than 0')
     if (end - start !== 8) throw sizeError('PING')
     if ((flags & FLAG.ack) === 0) {
       const { out } = this.sending
@@ -527,7 +524,7 @@ export class Connection implements CallOwner, FrameSink {
     if (end - start !== 4) throw sizeError('WINDOW_UPDATE')
     const increment = bytes.readUInt32BE(start) & 0x7fff_ffff
     const call = id === 0 ? null : this.#callOf(id)
-    if (increment === 0) throw broken('WINDOW_UPDATE by nothing')
+    if (increment === 0) throw broken('WINDOW_UPDATE with an increment of 0')
     if (call === undefined) return
     if (call !== null && this.sending.windowOf(call) + increment > WINDOW_MAX)
       return this.#abort(call, CODE.flowControlError)
@@ -544,12 +541,12 @@ const TOO_MUCH_HELD: Status = {
   details: 'too many large requests on one connection',
 }
 
-const NO_TIMEOUT: Status = { code: STATUS.internal, details: 'grpc-timeout is not a number and a unit' }
+const NO_TIMEOUT: Status = { code: STATUS.internal, details: 'grpc-timeout must be a number and a unit' }
 
 /** How many bytes at the end of a payload are padding. */
 function unpadded(bytes: Buffer, start: number, end: number): number {
   const padding = start < end ? bytes[start]! : Infinity
-  if (padding >= end - start) throw broken('more padding than bytes')
+  if (padding >= end - start) throw broken('padding is longer than the frame')
   return padding
 }
 

@@ -63,7 +63,7 @@ function frameEnd(bytes: Buffer, at: number): number {
   if (length > FRAME_BYTES_MAX)
     throw new ConnectionError(
       CODE.frameSizeError,
-      `a frame of ${length} bytes, where ${FRAME_BYTES_MAX} are allowed`,
+      `frame of ${length} bytes exceeds the limit of ${FRAME_BYTES_MAX}`,
     )
   return at + FRAME_HEAD_BYTES + length
 }

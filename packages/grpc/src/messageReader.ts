@@ -105,7 +105,7 @@ export class MessageReader implements BodyReader {
       sink.received(message)
       return null
     }
-    if (flag !== 1) return broken(`a message begins with ${flag}, which is neither 0 nor 1`)
+    if (flag !== 1) return broken(`the compressed flag of a message must be 0 or 1, not ${flag}`)
     const plain = this.#decompressed(message)
     if (!Buffer.isBuffer(plain)) return plain
     sink.received(plain)
@@ -114,11 +114,11 @@ export class MessageReader implements BodyReader {
 
   #decompressed(message: Buffer): Buffer | Status {
     if (this.#encoding === '' || this.#encoding === 'identity')
-      return broken('a message is compressed, and its call does not say how')
+      return broken('a message is compressed, but grpc-encoding is not set')
     const decompress =
       this.#encoding === 'gzip' ? gunzipSync : this.#encoding === 'deflate' ? inflateSync : null
     if (decompress === null) {
-      const details = `messages compressed with "${this.#encoding}" cannot be read; gzip and deflate can`
+      const details = `messages compressed with "${this.#encoding}" are not supported; use gzip or deflate`
       return {
         code: STATUS.unimplemented,
         details,
@@ -130,7 +130,7 @@ export class MessageReader implements BodyReader {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE')
         return tooLarge(this.#bytesMax + 1, this.#bytesMax)
-      return broken(`a message is not compressed with ${this.#encoding}, as its call says`)
+      return broken(`a message could not be decompressed with ${this.#encoding}`)
     }
   }
 }

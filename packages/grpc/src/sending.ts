@@ -13,7 +13,7 @@ const SHARE_BYTES = 4 * FRAME_BYTES_MAX
 
 const UNREAD: Status = {
   code: STATUS.resourceExhausted,
-  details: 'the client does not read what it asks for',
+  details: 'the client is not reading its responses',
 }
 
 /**
@@ -142,7 +142,7 @@ export class Sending {
     if (call === null) {
       this.#window += bytes
       if (this.#window > WINDOW_MAX)
-        throw new ConnectionError(CODE.flowControlError, 'a window of more than 2^31 bytes')
+        throw new ConnectionError(CODE.flowControlError, 'flow control window is too large')
     } else call.windowChange += bytes
     if (this.#waiting.size > 0) this.#resumeSoon()
   }

@@ -87,7 +87,7 @@ export class GrpcServer {
       connection.expire(now)
       const silentMs = now - connection.heardAt
       if (!connection.hasGreeted && now - connection.openedAt > greetingMs)
-        connection.close(CODE.protocolError, 'the client has not said what it must before its first call')
+        connection.close(CODE.protocolError, 'the client did not finish the HTTP/2 handshake in time')
       else if (connection.askedAt > 0 && now - connection.askedAt > keepaliveTimeoutMs)
         connection.socket.destroy()
       else if (connection.askedAt === 0 && keepaliveIntervalMs > 0 && silentMs > keepaliveIntervalMs)

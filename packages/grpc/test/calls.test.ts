@@ -164,12 +164,12 @@ t.test('compressed messages', async t => {
     ['gzip', '0', message(said, 0)],
     ['deflate', '0', message(deflateSync(said), 1)],
     ['identity', '0', message(said)],
-    ['identity', '13', message(said, 1), /does not say how/],
-    ['', '13', message(said, 1), /does not say how/],
-    ['gzip', '13', message(said, 1), /not compressed with gzip/],
-    ['gzip', '13', message(said, 2), /neither 0 nor 1/],
+    ['identity', '13', message(said, 1), /grpc-encoding is not set/],
+    ['', '13', message(said, 1), /grpc-encoding is not set/],
+    ['gzip', '13', message(said, 1), /could not be decompressed with gzip/],
+    ['gzip', '13', message(said, 2), /must be 0 or 1, not 2/],
     ['gzip', '8', message(gzipSync(Buffer.alloc(1_000_000)), 1), /larger than max/],
-    ['br', '12', message(said, 1), /gzip and deflate can/],
+    ['br', '12', message(said, 1), /use gzip or deflate/],
     ['br', '0', message(said)],
   ]
   for (const [at, [encoding, status, bytes, details]] of cases.entries()) {

@@ -127,7 +127,7 @@ t.test('C.2 single fields: kept in the table or not', async t => {
 
 t.test('C.1 numbers: 10 and 1337 in five bits and more, and the largest table', async t => {
   for (const hex of ['2a', '3f9a0a', '3fe11f']) t.strictSame(decoder().decode(bytes(hex)), [])
-  t.throws(() => decoder().decode(bytes('3fe21f')), /a table of 4097 bytes/)
+  t.throws(() => decoder().decode(bytes('3fe21f')), /table size of 4097 bytes/)
 })
 
 t.test('the size of the table: smaller, gone, and as before', async t => {

@@ -42,7 +42,7 @@ t.test('whatever revision is missing is named', async t => {
     const shard = written()
     t.equal(shard.machine.revision, 31)
     lose(shard, revision)
-    t.throws(() => look(shard), { message: new RegExp(`nothing is there of revision ${revision}$`) })
+    t.throws(() => look(shard), { message: new RegExp(`revision ${revision} is missing$`) })
     t.throws(() => look(shard), CorruptRecordError)
   }
 })
@@ -56,7 +56,7 @@ t.test('what is compacted need not be there', async t => {
   lose(shard, 20)
   look(shard)
   lose(shard, 21)
-  t.throws(() => look(shard), /revision 21$/)
+  t.throws(() => look(shard), /revision 21 is missing$/)
 })
 
 t.test('revisions that belonged to no write are no loss, whatever is compacted', async t => {
@@ -78,6 +78,6 @@ t.test('revisions that belonged to no write are no loss, whatever is compacted',
     restart(shard)
     look(shard)
     lose(shard, shard.machine.revision - 1)
-    t.throws(() => look(shard), /nothing is there of revision/, `seed ${seed}`)
+    t.throws(() => look(shard), /revision \d+ is missing/, `seed ${seed}`)
   }
 })

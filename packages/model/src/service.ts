@@ -86,10 +86,10 @@ const isWhole = (value: unknown, [least, most]: Bounds): boolean =>
   Number.isSafeInteger(value) && (value as number) >= least && (value as number) <= most
 
 const isWord = (value: unknown): boolean => typeof value === 'string' && SERVICE_WORD.test(value)
-const WORD = 'has to be 1 to 63 letters, digits, dots, colons, hyphens and underscores'
+const WORD = 'must be 1 to 63 letters, digits, dots, colons, hyphens and underscores'
 
 const wholeProblem = (name: string, value: unknown, bounds: Bounds): string | null =>
-  isWhole(value, bounds) ? null : `${name} has to be a whole number from ${bounds[0]} to ${bounds[1]}`
+  isWhole(value, bounds) ? null : `${name} must be a whole number from ${bounds[0]} to ${bounds[1]}`
 
 /** Whether its JSON has more than `levels` lists and objects inside each other. What has a `toJSON` is not looked into. */
 function isDeeper(value: unknown, levels: number): boolean {
@@ -101,31 +101,31 @@ function isDeeper(value: unknown, levels: number): boolean {
 /** What is wrong with an instance, as a sentence without its end; null: nothing. */
 export function instanceProblem(instance: ServiceInstance): string | null {
   const { address, weight = 1, zone = '-', tags = [], check } = instance
-  if (typeof address !== 'string') return 'address has to be text, such as 10.0.0.7:8080'
+  if (typeof address !== 'string') return 'address must be text, such as 10.0.0.7:8080'
   const share = wholeProblem('weight', weight, SERVICE_BOUNDS.weight)
   if (share !== null) return share
   if (!isWord(zone)) return `zone ${WORD}`
   if (!Array.isArray(tags) || tags.length > LIMITS.serviceTagsMax || !tags.every(isWord))
-    return `tags has to be a list of at most ${LIMITS.serviceTagsMax}, each of which ${WORD}`
+    return `tags must be a list of at most ${LIMITS.serviceTagsMax}, each of which ${WORD}`
   // The whole instance: a hand-written one may have anything in its check and health, too.
   if (isDeeper(instance, LIMITS.serviceDepthMax + 1))
     return `metadata can be nested at most ${LIMITS.serviceDepthMax} levels deep`
   if (check === undefined) return null
-  if (hostPortIn(address) === null) return 'address has to be a host and a port, such as 10.0.0.7:8080'
+  if (hostPortIn(address) === null) return 'address must be a host and a port, such as 10.0.0.7:8080'
   return checkProblem(check)
 }
 
 function checkProblem(check: unknown): string | null {
-  if (typeof check !== 'object' || check === null) return 'check has to be an object'
+  if (typeof check !== 'object' || check === null) return 'check must be an object'
   const { kind, path, ...numbers } = check as Readonly<Record<string, unknown>>
-  if (kind !== 'http' && kind !== 'tcp') return 'check.kind has to be http or tcp'
+  if (kind !== 'http' && kind !== 'tcp') return 'check.kind must be http or tcp'
   for (const name of ['interval', 'timeout', 'failures', 'deregisterAfter'] as const) {
     const problem = wholeProblem(`check.${name}`, numbers[name], SERVICE_BOUNDS[name])
     if (problem !== null) return problem
   }
   if (kind === 'tcp') return null
   if (typeof path !== 'string' || !PATH.test(path))
-    return 'check.path has to begin with a slash, and to be encoded as in a URL'
+    return 'check.path must begin with a slash and be URL-encoded'
   return wholeProblem('check.status', numbers.status, SERVICE_BOUNDS.status)
 }
 

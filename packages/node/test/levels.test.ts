@@ -146,7 +146,7 @@ t.test('who does not know a committed command stops, and says what to do', async
   c.options = { ...c.options, level: LEVEL }
   c.restart()
   cluster.until(() => ended(c))
-  t.match(c.fatal, /does not know .* Start it with the release that the other members run/)
+  t.match(c.fatal, /does not support .* Start it with the release that the other members run/)
   t.equal(cluster.ask(b, put('k', 'w')).ok, true, 'the others go on')
   c.options = { ...c.options, level: NEXT_LEVEL }
   c.restart()

@@ -45,7 +45,7 @@ export class Ending {
   /** The server cannot go on as it is, and one that is made anew can: it follows in this process. */
   startAgain(reason: string, start: () => Promise<void>): void {
     if (this.#stopping || this.#next !== null) return
-    this.#logger.error({ reason }, 'this server stops and starts again')
+    this.#logger.error({ reason }, 'this server is restarting')
     if (this.#server === null) this.#next = start
     else this.#follow(this.#server, start)
   }
@@ -61,7 +61,7 @@ export class Ending {
 
   /** Logs why, and ends the process: what is durable is on disk, and nothing else may be trusted. */
   readonly fatal = (reason: string): void => {
-    this.#logger.fatal({ reason }, 'this server cannot go on')
+    this.#logger.fatal({ reason }, 'this server is stopping after a fatal error')
     this.exit(FAILED)
   }
 

@@ -56,7 +56,7 @@ const lostLine = (count: number): string =>
     level: 'warn',
     time: new Date().toISOString(),
     lines: count,
-    msg: 'lines of the log were dropped here, because it was not read fast enough',
+    msg: 'log lines were dropped here because the output was not read fast enough',
   })}\n`
 
 /** One record as text for people: time, level, message, then the fields. */

@@ -114,7 +114,7 @@ t.test('revocation lists: who is in one, whoever has made it', async t => {
   t.equal(judgeRevoked(await lists(authority, '01'), bearer), null)
   t.equal(judgeRevoked(await lists(), bearer), null, 'a list of nobody')
   const above = new X509Certificate(authority.cert).serialNumber
-  t.equal(judgeRevoked(await lists(root, above), bearer), 'the authority of its certificate is revoked')
+  t.equal(judgeRevoked(await lists(root, above), bearer), 'the issuer of its certificate has been revoked')
   t.equal(judgeRevoked(await lists(authority, above), bearer), null, 'authorities count each for itself')
 })
 

@@ -109,7 +109,7 @@ t.test('the size at which a shard is split by itself', async t => {
   t.equal(run(['--shard-split-size=0']).config.shardSplitBytes, 0)
   t.equal(run(['--shard-split-size=1048576']).config.shardSplitBytes, 1_048_576)
   for (const given of ['1048575', '-1', '1GiB'])
-    t.match(refusal([`--shard-split-size=${given}`]), /must be 0 or a whole number of bytes from 1048576 on/)
+    t.match(refusal([`--shard-split-size=${given}`]), /must be 0 or a whole number of at least 1048576 bytes/)
 })
 
 t.test('help and version are printed', async t => {

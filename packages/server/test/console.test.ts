@@ -106,7 +106,7 @@ t.test('it can be switched off, and the list of hosts covers it', async t => {
   await using off = await running(['--console=off'])
   const answer = await fetch(`${off.url}/console`)
   t.equal(answer.status, 404)
-  t.match(await answer.text(), /switched off: --console=off/)
+  t.match(await answer.text(), /turned off: --console=off/)
   t.equal((await fetch(`${off.url}/console/settings`)).status, 404)
   await using strict = await running(['--host-whitelist=kv.example'])
   t.equal((await fetch(`${strict.url}/console`)).status, 421)

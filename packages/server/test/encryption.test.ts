@@ -33,7 +33,7 @@ t.test('Keys as people save them', async t => {
     t.same(keys.ok ? keys.value.map(key => Buffer.from(key)) : keys.reason, expected, name)
   }
   const refused: readonly (readonly [string, Uint8Array | string, RegExp])[] = [
-    ['an empty file', '\n', /^has no key\. Make one: openssl/],
+    ['an empty file', '\n', /^has no key\. Create one: openssl/],
     ['a password', 'correct horse battery staple', /^has no key on line 1\./],
     ['a key of 16 bytes', `${base64}\n${'ab'.repeat(16)}\n`, /on line 2\. A key is 32 bytes/],
     ['something else', randomBytes(900), /^(is neither text|has no key)/],

@@ -208,7 +208,7 @@ t.test('a start with outdated data keys changes neither them nor the state store
   const files = ['encryption-keys.json', 'encryption-keys-copy.json'].map(name => join(member.store, name))
   const newer = readFileSync(files[0]!)
   for (const file of files) writeFileSync(file, older)
-  await t.rejects(member.start(), { name: 'StartError', message: /other keys/ })
+  await t.rejects(member.start(), { name: 'StartError', message: /keys that do not belong/ })
   t.ok(readFileSync(files[0]!).equals(older))
   t.notOk(existsSync(join(member.store, 'state-damaged')))
   writeFileSync(files[1]!, newer)

@@ -131,7 +131,7 @@ t.test('feature gates', async t => {
   const files = { 'c.yml': 'feature-gates: InitialCorruptCheck=true,LeaseCheckpoint=true' }
   t.match(run(['--config-file=c.yml'], { files }), {
     config: { maintenance: { corruptCheck: on } },
-    warnings: ['--feature-gates has no effect for LeaseCheckpoint: this server does not have them.'],
+    warnings: ['--feature-gates has no effect for LeaseCheckpoint: this server does not support them.'],
   })
   t.equal(
     refusal(['--feature-gates=InitialCoruptCheck=true']),

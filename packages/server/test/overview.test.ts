@@ -178,7 +178,7 @@ t.test('the doctor names shards that one zone can stop, where there are zones en
     {
       code: 'shardInOneZone',
       text: /^Without zone [aA], shard 2 cannot be written/,
-      next: /moves by itself/,
+      next: /is moved automatically/,
     },
   ])
   t.match(found('aabc', ...[1, 2, 3, 4].map(id => on(id, 1, 2, 3))), [

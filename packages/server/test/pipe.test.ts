@@ -198,14 +198,14 @@ t.test('a broken client is refused', t =>
         { number: 4, method: RANGE, request: get, metadata: [{ name: 'client-api-version', value: '\n' }] },
       ],
     })
-    t.match(await answerTo(pipe, 1), { code: 12, details: /has the method 0/ })
-    t.match(await answerTo(pipe, 2), { code: 12, details: /has the method 99/ })
+    t.match(await answerTo(pipe, 1), { code: 12, details: /does not support the method 0/ })
+    t.match(await answerTo(pipe, 2), { code: 12, details: /does not support the method 99/ })
     t.match(await answerTo(pipe, 3), { code: 3, details: /^kvorum: malformed request/ })
     t.match(await answerTo(pipe, 4), { code: 3, details: 'etcdserver: invalid client api version' })
     node.held = new Promise(() => {})
     pipe.send({ calls: [1, 1].map(number => ({ number, method: RANGE, request: get })) })
     await until(() => pipe.ended() !== null, 'the end')
-    t.match(pipe.ended(), { code: 3, details: /two calls under way have the number 1/ })
+    t.match(pipe.ended(), { code: 3, details: /two calls in progress have the id 1/ })
     node.held = null
 
     const noise = await opened(caller)

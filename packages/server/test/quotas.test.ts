@@ -36,11 +36,11 @@ t.test('sizes and kinds as people write them', async t => {
 t.test('what makes no sense is refused with the reason', async t => {
   const refused = (text: string): string => refusal([`--quotas=${text}`])
   for (const wrong of ['team:a=1GB', 'prefix:=1GB', 'user:ann', '/logs/=1GB', '=', 'prefix:a:1GB'])
-    t.match(refused(wrong), `--quotas must be quotas such as prefix:/logs/=100MB, user:app=1GB or`, wrong)
+    t.match(refused(wrong), `--quotas takes entries such as prefix:/logs/=100MB, user:app=1GB or`, wrong)
   for (const size of ['0', '0keys', '', '10XB', '-1', '5 apples', '1e9', '99999999TB', '0.2'])
     t.match(
       refused(`prefix:a=${size}`),
-      `--quotas must allow prefix:a a number of bytes or keys from 1`,
+      `--quotas: the limit for prefix:a must be a positive number of bytes or keys`,
       size,
     )
   t.match(refused('prefix:a=1GB,PREFIX:a=5MB'), '--quotas limits the bytes of prefix:a twice.')

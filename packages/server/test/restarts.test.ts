@@ -58,7 +58,7 @@ async function storeMembers(node: RunningServer['node']): Promise<void> {
   await until(() => flushes() > before, 'the next batch goes to the state store')
 }
 
-const COUNTS = /the data directory decides/
+const COUNTS = /the data directory takes precedence/
 
 t.test('a member that is alone', async t => {
   const dataDir = join(t.testdir(), 'data')
@@ -78,7 +78,11 @@ t.test('a member that is alone', async t => {
 
   const table: readonly (readonly [what: string, flags: readonly string[], warning: RegExp | null])[] = [
     ['the same', [...at('127.0.0.1'), '--initial-cluster-token=one'], null],
-    ['no token', at('127.0.0.1'), /decides \{"token":"one","members":\["a=http:\/\/127\.0\.0\.1:\d+"\]/],
+    [
+      'no token',
+      at('127.0.0.1'),
+      /takes precedence \{"token":"one","members":\["a=http:\/\/127\.0\.0\.1:\d+"\]/,
+    ],
     ['another token', [...at('127.0.0.1'), '--initial-cluster-token=two'], /"token":"one"/],
     [
       'a member more is listed',
@@ -86,7 +90,11 @@ t.test('a member that is alone', async t => {
       COUNTS,
     ],
     ['it is not listed', [...at('127.0.0.1'), `--initial-cluster=x=http://127.0.0.1:${port}`], COUNTS],
-    ['another address of its own', at('127.0.0.9'), /uses those: .* member update [0-9a-f]+ --peer-urls/],
+    [
+      'another address of its own',
+      at('127.0.0.9'),
+      /that differ from --initial-advertise-peer-urls: .* member update [0-9a-f]+ --peer-urls/,
+    ],
     ['another name', at('127.0.0.1', 'z'), COUNTS],
     ['another name and address, as of a container', at('127.0.0.9', 'z'), /member update/],
     ['the state "existing"', [...at('127.0.0.1'), '--initial-cluster-state=existing'], COUNTS],

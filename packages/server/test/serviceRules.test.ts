@@ -22,7 +22,7 @@ t.test('addresses that must not be checked are refused, however they are written
       '::ffff:127.0.0.1',
       '::ffff:7f00:1',
     ],
-    'clouds answer': [
+    'a cloud metadata address': [
       '169.254.169.254',
       '::ffff:169.254.169.254',
       '::ffff:a9fe:a9fe',

@@ -140,7 +140,7 @@ t.test('a collector that is away', async t => {
     await Promise.all(Array.from({ length: 600 }, () => put(caller)))
     caller.client.close()
   }
-  t.equal(lines.filter(line => line.startsWith('the collector accepts no traces')).length, 1)
+  t.equal(lines.filter(line => line.startsWith('the collector is not accepting traces')).length, 1)
 })
 
 t.test('a server that stops sends all that waits', async t => {
@@ -183,7 +183,7 @@ t.test('the log is told when the collector goes, and when it is back', async t =
   send()
   send()
   t.equal(asked, 4)
-  t.match(lines, [/^the collector accepts no traces/, /^the collector accepts traces again/])
+  t.match(lines, [/^the collector is not accepting traces/, /^the collector is accepting traces again/])
   t.equal(lines.length, 2)
 })
 

@@ -159,6 +159,6 @@ t.test('a user and password in the URL are sent as basic authentication, and nev
 t.test('what is no URL is refused without being repeated', async t => {
   t.equal(
     refusal(['--webhook-urls=https://example.org/a,hooks.example.org/secret']),
-    '--webhook-urls must be URLs such as https://example.org/alerts; number 2 is none.',
+    '--webhook-urls must be URLs such as https://example.org/alerts; entry 2 is not valid.',
   )
 })

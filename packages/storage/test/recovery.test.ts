@@ -597,7 +597,10 @@ t.test('encrypted and otherKeys: refused, and nothing is changed', async t => {
     reason: /encrypted. Name the file .*--encryption-key-file/,
   })
   const other = { ...OPTIONS, cipher: newCipher(2) }
-  t.match(note(recoverDisk(disk, other)), { kind: 'refused', reason: /encrypted with other keys/ })
+  t.match(note(recoverDisk(disk, other)), {
+    kind: 'refused',
+    reason: /encrypted with keys that do not belong/,
+  })
   t.match(recoverDisk(disk, { ...OPTIONS, cipher: newCipher() }), {
     kind: 'recovered',
     groups: [{ lastIndex: 3 }],

@@ -152,7 +152,7 @@ export class Spread implements Place {
           throw new BackupError(
             `${folder.name}/${name} belongs to another backup, or was written while the other directories were unavailable. ` +
               `Use an empty directory in place of ${folder.name}, and fill it with kvorum backup verify --repair. ` +
-              'Keep the old one: it may hold moments that the others lack.',
+              'Keep the old one: it may hold revisions that the others lack.',
           )
         bad.push({ folder, name, text, state: copy === null ? 'missing' : 'damaged' })
       }

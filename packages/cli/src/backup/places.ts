@@ -5,8 +5,8 @@ import type { Io } from '../io.js'
 const shares = (help: string) => optionalCount('count', help, { least: 1, most: 63 })
 
 export const SPREAD_FLAGS = {
-  data: shares('How many of the directories are enough to restore the backup.'),
-  parity: shares('How many of the directories may be lost.'),
+  data: shares('Number of directories needed to restore the backup.'),
+  parity: shares('Number of directories that can be lost.'),
 } as const
 
 interface Asked {
@@ -39,7 +39,7 @@ async function spreadToWrite(io: Io, paths: readonly string[], code: Code): Prom
   const { data, parity } = file?.end ?? code
   if (data !== code.data || parity !== code.parity)
     throw new Error(
-      `this backup was made with ${data + parity} directories and --parity ${parity}. Give the same again, or use new directories.`,
+      `this backup was made with ${data + parity} directories and --parity ${parity}. Pass the same ones, or use new directories.`,
     )
   return place
 }

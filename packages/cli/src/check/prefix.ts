@@ -16,7 +16,7 @@ export const checkFlags = (name: 'perf' | 'datascale') =>
       ...key('Prefix of the keys that the check writes; they are deleted afterwards.'),
       fallback: `/etcdctl-check-${name}/`,
     },
-    'auto-compact': toggle('Compact what was written afterwards.'),
+    'auto-compact': toggle('Compact the history afterwards.'),
     'auto-defrag': toggle('Defragment afterwards to free disk space; kvorum does this automatically.'),
   }) as const
 

@@ -29,7 +29,7 @@ export const authCommands: readonly Command[] = [
   defineVerb({
     ...NOTHING,
     name: 'auth disable',
-    summary: 'Disables authentication: all clients may do everything.',
+    summary: 'Disables authentication, which gives all clients full access.',
     ask: connection => connection.call('etcdserverpb.Auth/AuthDisable', {}),
     simple: out => out.line('Authentication Disabled'),
   }),

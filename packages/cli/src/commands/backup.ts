@@ -248,8 +248,7 @@ interface Restoring {
 const restore = defineCommand<typeof RESTORE_FLAGS, Restoring>({
   name: 'backup restore',
   usage: '<directory...> [--at <time>] [flags]',
-  summary:
-    'Creates the data directory for one member of a new cluster, with the data of any moment in a backup.',
+  summary: 'Creates the data directory for one member of a new cluster, from any point in time in a backup.',
   details:
     'Run it for every member, with the same backup and the same --at, before you start any of them. Revisions jump by one\n' +
     'billion, so that clients never see one twice; their watches and caches start over.',

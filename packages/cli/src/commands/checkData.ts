@@ -53,7 +53,7 @@ async function online(io: Io, globals: GlobalValues): Promise<Checked> {
   return {
     found,
     passed: `The data is intact and the same on ${found.members.join(', ')}, up to revision ${found.revision}.`,
-    failed: 'kvorum doctor says more about the members.',
+    failed: 'Run kvorum doctor for details about the members.',
   }
 }
 

@@ -32,7 +32,7 @@ const DEV_FLAGS = {
   'initial-split-keys': text('keys', 'Keys at which a new cluster is split into shards, such as b,m,t.'),
   'data-dir': text('dir', 'Directory for data and logs.', DEFAULT_DIRECTORY),
   fresh: toggle('Delete the existing cluster first.'),
-  'no-restart': toggle('Do not restart nodes that have ended. Default: restart after 5 s.'),
+  'no-restart': toggle('Do not restart nodes that have exited. Default: restart after 5 s.'),
 } as const
 
 const DETAILS = `Later starts use the same nodes, ports, replicas and split keys.

@@ -110,7 +110,7 @@ async function watchStatus(io: Io, globals: GlobalValues, intervalMs: number): P
 
 const HASH_FLAGS = {
   ...CLUSTER_FLAG,
-  rev: count('revision', 'Hash up to this revision; 0 is the newest of the endpoint.'),
+  rev: count('revision', "Hash up to this revision; 0 is the endpoint's latest."),
 } as const
 
 const hashKv = defineClientCommand<typeof HASH_FLAGS, { readonly cluster: boolean; readonly rev: number }>({

@@ -75,7 +75,7 @@ const COMMAND_FLAGS = {
     0,
   ),
   at: time('Read as of this time: 14:05, "2026-03-01 14:05", or 10m for ten minutes ago.'),
-  stream: toggle('Stream the answer, for results that are too large for one message.'),
+  stream: toggle('Stream the response, for results that are too large for one message.'),
 } as const
 
 interface Prepared {

@@ -9,7 +9,7 @@ import { accepted } from '../parsed.js'
 const FLAGS = {
   ...FORMAT_FLAG,
   ...KEY_FLAG,
-  rev: count('revision', 'Hash up to this revision; 0 is the newest of the file.'),
+  rev: count('revision', "Hash up to this revision; 0 is the file's latest."),
 } as const
 
 interface Prepared {

@@ -93,7 +93,7 @@ type DefragFlags = FlagValues<typeof DEFRAG_FLAGS>
 const defrag = defineClientCommand<typeof DEFRAG_FLAGS, DefragFlags>({
   name: 'defrag',
   usage: '[flags]',
-  summary: 'Frees disk space on servers of etcd. kvorum needs no defragmentation.',
+  summary: 'Frees disk space on etcd servers. kvorum needs no defragmentation.',
   flags: DEFRAG_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: ({ flags }) => accepted(flags),

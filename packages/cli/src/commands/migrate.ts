@@ -13,7 +13,7 @@ const FLAGS = {
 export const migrate = defineCommand<typeof FLAGS, string>({
   name: 'migrate',
   usage: '--data-dir <path>',
-  summary: 'Says how to migrate a data directory to another version. Changes nothing.',
+  summary: 'Explains how to migrate a data directory to another version. Changes nothing.',
   flags: FLAGS,
   ignoresGlobals: true,
   rest: { least: 0, most: 0 },

@@ -7,7 +7,7 @@ import { NO_FLAGS } from './verb.js'
 export const options = defineCommand<typeof NO_FLAGS, null>({
   name: 'options',
   usage: '',
-  summary: 'Lists the flags that all client commands have.',
+  summary: 'Lists the flags common to all client commands.',
   flags: NO_FLAGS,
   ignoresGlobals: true,
   rest: { least: 0, most: 0 },

@@ -80,7 +80,7 @@ const split = defineRootVerb({
     return accepted({ at: at.value, shard: shard.value })
   },
   ask: (connection, request) => connection.call('kvorum.v1.Shard/Split', request),
-  simple: (out, { right }, { at }) => out.line(`The keys from ${quote(at)} on move to shard ${right}`),
+  simple: (out, { right }, { at }) => out.line(`Keys from ${quote(at)} onward move to shard ${right}`),
   fields: (out, { right }) => out.field('Right', right),
 })
 
@@ -124,7 +124,9 @@ const move = defineRootVerb({
     return connection.call('kvorum.v1.Shard/Move', { shard, ...ends })
   },
   simple: (out, _, { shard, from, to }) =>
-    out.line(`A replica of shard ${shard} moves from ${from} to ${to}; kvorum shard list shows the progress`),
+    out.line(
+      `A replica of shard ${shard} is moving from ${from} to ${to}; kvorum shard list shows the progress`,
+    ),
 })
 
 const TRANSFER_FLAGS = { to: text('member', 'Name or id of a member with a replica of the shard.') } as const
@@ -154,7 +156,7 @@ const transfer = defineRootVerb({
 const { MERGE, MOVE, SPLIT } = pb.ShardStepKind
 const R = pb.ShardStepReason
 const REASONS: ReadonlyMap<number, string> = new Map([
-  [R.NODE_DEAD, 'the member has been away for too long'],
+  [R.NODE_DEAD, 'the member has been down for too long'],
   [R.NODE_GONE, 'the member was removed'],
   [R.NODE_DRAINING, 'the member is being drained'],
   [R.TOO_FEW_REPLICAS, 'the shard has too few replicas'],
@@ -166,7 +168,7 @@ const REASONS: ReadonlyMap<number, string> = new Map([
   [R.BYTES_MANY, 'it is larger than --shard-split-size'],
   [R.BYTES_FEW, 'together they are smaller than --shard-merge-size'],
   [R.REQUESTS_UNEVEN, 'it is busy, and its member gets far more requests than another'],
-  [R.TO_BE_MERGED, 'it is to be merged with the shard before it'],
+  [R.TO_BE_MERGED, 'it will be merged with the shard before it'],
   [R.REQUESTS_MANY, 'it gets far more requests than others'],
 ])
 

@@ -8,7 +8,7 @@ const OF_SOCKETS: Readonly<Record<string, (place: Place) => string>> = {
   ENOENT: () => 'there is no such socket file; is the server running?',
   EACCES: () => 'permission denied for this user',
   ENOTFOUND: place => `there is no host ${place.host}; is the name right?`,
-  EAI_AGAIN: place => `the name ${place.host} cannot be looked up now; is there a network?`,
+  EAI_AGAIN: place => `the name ${place.host} cannot be resolved right now; is the network up?`,
   EHOSTUNREACH: () => 'no route to that host',
   ENETUNREACH: () => 'that network is unreachable',
 }

@@ -61,7 +61,7 @@ function generalCause(found: Probe, { dialTimeoutMs }: Asked): string {
   if (found.kind === 'late')
     return `no answer within ${dialTimeoutMs} ms; is the address right, and does a firewall let it through?`
   if (found.kind === 'answered' && isHttp2(found.first))
-    return `it was not connected within ${dialTimeoutMs} ms, but answers now; try again`
+    return `the connection took more than ${dialTimeoutMs} ms, but the server responds now; try again`
   return 'the program listening there is not a kvorum or etcd server, or this is its peer port and not its client port'
 }
 

@@ -88,6 +88,6 @@ export class Position {
     } catch {
       // Of somebody else.
     }
-    throw new Error(`the key ${POSITIONS}${this.#name} in the destination is not the position of a mirror`)
+    throw new Error(`the key ${POSITIONS}${this.#name} in the destination does not hold a mirror's position`)
   }
 }

@@ -117,7 +117,7 @@ t.test('A backup under load, over several shards, goes back to any moment', asyn
   rmSync(join(backup, '000002.json'))
   const broken = await kvorum('backup', 'verify', backup, key)
   t.equal(broken.status, 1)
-  t.match(broken.stderr, /Number 2 of the backup is missing/)
+  t.match(broken.stderr, /File number 2 of the backup is missing/)
 
   const [alone, ...others] = cluster.nodes
   for (const node of others) await node.stop('SIGKILL')

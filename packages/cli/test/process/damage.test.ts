@@ -72,7 +72,7 @@ t.test('a member whose files were damaged is whole again', async t => {
   from = node.log.length
   for (const file of tables) damage(file, 10_000, -10_000, 97)
   const read = keysAt(node)
-  await node.logged(/this server stops and starts again/, from)
+  await node.logged(/this server is restarting/, from)
   t.ok([KEYS, null].includes(await read), 'a read of damaged files gets all keys, or an error')
   await whole(from)
 

@@ -16,7 +16,7 @@ t.test('the first question of a doctor finds a process that keeps stalling', asy
   }, 500)
   const found = await kvorum(['doctor'], { env: { KVORUM_ENDPOINTS: cluster.endpoints[0]! } })
   clearInterval(stalls)
-  t.match(found, { status: 1, stdout: /Its process runs up to \d+ ms late/ })
+  t.match(found, { status: 1, stdout: /Its event loop is delayed by up to \d+ ms/ })
 })
 
 t.test('every member tells what all of them say of themselves, and who is gone', async t => {

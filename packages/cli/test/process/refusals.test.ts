@@ -80,7 +80,7 @@ t.test('the data of another member; and its own data under another token', async
   )
   first.start({ flags: ['--initial-cluster-token=another'] })
   await cluster.healthy()
-  await first.logged(/the data directory decides/)
+  await first.logged(/the data directory takes precedence/)
 })
 
 t.test('wrong flags', async t => {

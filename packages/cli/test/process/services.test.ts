@@ -182,7 +182,7 @@ t.test('what cannot be checked is not registered', async t => {
   const refused = (message: RegExp) => ({ code: 'ERR_KV_INVALID_ARGUMENT', message })
   await t.rejects(db.register('Web', { address }, { check }), refused(/letters, digits and hyphens/))
   await t.rejects(db.register('web', { address: 'x' }, { check }), refused(/host and a port/))
-  await t.rejects(db.register('web', { address, weight: 0.5 }), refused(/weight has to be a whole number/))
+  await t.rejects(db.register('web', { address, weight: 0.5 }), refused(/weight must be a whole number/))
   await t.rejects(db.register('web', { address }, { check: { kind: 'tcp', timeout: 0 } }), refused(/timeout/))
   await t.rejects(db.namespace('n/').register('web', { address }, { check }), refused(/namespace/))
   t.equal(await db.count({ all: true }), 0)

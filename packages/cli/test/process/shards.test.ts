@@ -46,7 +46,7 @@ t.test('shards are split through the command under load, and a leader is killed 
 
   // The only shard: the end of dense revisions, and the first split.
   const said = await succeeds(t, ask(nodes, 'shard', 'split', '--at', 'key-4'), 'kvorum shard split')
-  t.match(said, /^The keys from "key-4" on move to shard 2\n$/)
+  t.match(said, /^Keys from "key-4" onward move to shard 2\n$/)
   t.strictSame(await settled(nodes, 2), ['..key-4', 'key-4..'])
   await load.progress(10, nodes)
   const refused = load.failed.filter(({ unknown }) => !unknown)

@@ -65,11 +65,11 @@ t.test('export keeps within --max-recv-bytes', async t => {
 
 t.test('an answer above --max-recv-bytes says whether something was written', async t => {
   await kvorum([ENDPOINTS, 'put', 'bound', 'v'.repeat(5000)])
-  const tooLarge = 'Error: the answer is larger than --max-recv-bytes=1000\n'
+  const tooLarge = 'Error: the response is larger than --max-recv-bytes=1000\n'
   const read = await kvorum([ENDPOINTS, 'get', 'bound', '--max-recv-bytes=1000'])
   t.equal(read.stderr, tooLarge)
   const write = await kvorum([ENDPOINTS, 'put', 'bound', 'new', '--prev-kv', '--max-recv-bytes=1000'])
-  t.equal(write.stderr, `${tooLarge}The write was carried out; only the answer was lost.\n`)
+  t.equal(write.stderr, `${tooLarge}The write was applied; only the response was lost.\n`)
 })
 
 t.test('a directory as input is an error, not an empty file', async t => {

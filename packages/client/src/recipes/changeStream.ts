@@ -255,7 +255,7 @@ export class ChangeBatch implements WatchBatch {
 function revisionIn(entry: Entry): number {
   const revision = Number(fromUtf8(entry.value))
   if (Number.isSafeInteger(revision) && revision >= 0) return revision
-  throw invalid(`the key ${entry.name} is not the position of a change stream`)
+  throw invalid(`the key ${entry.name} does not hold a change stream's position`)
 }
 
 const lockOptions = ({ ttl, signal }: ChangeStreamOptions): LockOptions => ({

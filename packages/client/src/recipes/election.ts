@@ -51,7 +51,7 @@ export class Leadership extends Lock {
       if (succeeded) return void (this.#modRevision = revision)
       const found = results[0]?.kind === 'range' ? results[0].entries[0] : undefined
       if (found?.createRevision !== this.revision)
-        throw new KvorumError('ERR_KV_LOCK_LOST', 'the leadership is lost: call campaign again first')
+        throw new KvorumError('ERR_KV_LOCK_LOST', 'leadership was lost: call campaign again first')
       this.#modRevision = found.modRevision
     }
   }

@@ -124,7 +124,7 @@ export class Discovery {
       const isKnown = (address: string): boolean => endpoints.all.some(target => target.address === address)
       await endpoints.useReachable(listedIn(members, this.#isSecure || this.#hasFoundSecure, isKnown))
     } catch (error) {
-      this.#settings.logger.warn({ error }, 'the members could not be followed')
+      this.#settings.logger.warn({ error }, 'the member list could not be refreshed')
     } finally {
       this.#isFollowing = false
     }

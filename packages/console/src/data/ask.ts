@@ -29,7 +29,7 @@ export async function ask(path: string, question: Question = {}): Promise<Respon
     response = await fetch(path, options)
   } catch (error) {
     if (signal?.aborted === true) throw error
-    throw new Refusal('gone', 'The member does not answer.')
+    throw new Refusal('gone', 'The member is not responding.')
   }
   if (response.ok) return response
   const refusal = refusalOf(response.status, await response.text())

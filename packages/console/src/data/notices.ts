@@ -52,7 +52,7 @@ function withoutLeader(shards: readonly ShardOverview[]): Notice[] {
   const orphans = shards.filter(({ leader }) => leader === '').length
   if (orphans === 0) return []
   const which = shards.length === 1 ? 'There is no leader' : `${counted(orphans, 'shard')} without a leader`
-  const next = 'One is elected within moments, if a majority of the members runs and they reach each other'
+  const next = 'One will be elected shortly if a majority of the members are running and can reach each other'
   return [ofCluster('error', `${which}: writes wait.`, next)]
 }
 
@@ -83,7 +83,7 @@ export function verdictOf({ members }: ClusterReport, notices: readonly Notice[]
   const older = members.filter(isOlder).length
   const part =
     `${serving} of ${members.length} members ${serving === 1 ? 'serves' : 'serve'}` +
-    (older === 0 ? '' : `, ${older} of an older release ${older === 1 ? 'tells' : 'tell'} nothing`)
+    (older === 0 ? '' : `, no status from ${older} on an older release`)
   const text = serving === members.length ? whole : part
   if (problems.length === 0) return { level: serving === members.length ? 'ok' : 'warn', text }
   return {

@@ -37,11 +37,11 @@ export function refusalOf(status: number, text: string): Refusal {
   const { code, message, title, detail, next } = parsed(text)
   const told = title === undefined ? (message ?? '') : [title, detail].filter(Boolean).join(': ')
   if (status === 401 || ANONYMOUS.test(told)) return new Refusal('logIn', 'Log in to see this.')
-  if (status === 403) return new Refusal('denied', 'Your user has no permission for this.')
+  if (status === 403) return new Refusal('denied', 'You do not have permission for this.')
   if (code === 'compacted' || /has been compacted/.test(told))
     return new Refusal('compacted', 'This part of the history has been compacted.')
   const sentence = sentenceOf(
-    told.replace(/^etcdserver: /, '') || `The server answered with status ${status}`,
+    told.replace(/^etcdserver: /, '') || `The server responded with status ${status}`,
   )
   return new Refusal('other', next === undefined ? sentence : `${sentence} ${next}`)
 }

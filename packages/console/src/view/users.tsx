@@ -14,7 +14,7 @@ export function Users() {
       <p>
         {isOn
           ? 'Authentication is on: clients must log in.'
-          : 'Anybody who reaches the cluster may do everything: authentication is off.'}
+          : 'Authentication is off: anyone who can reach the cluster has full access.'}
       </p>
       {users.length === 0 && roles.length === 0 && (
         <p>

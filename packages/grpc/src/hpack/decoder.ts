@@ -46,7 +46,7 @@ export class HpackDecoder {
     while (this.#at < block.length) {
       const first = block[this.#at]!
       if ((first & 0xe0) === 0x20) {
-        if (fields.length > 0) throw malformed('a change of the table after a field')
+        if (fields.length > 0) throw malformed('table size update after a header field')
         this.#resize(this.#integer(5))
         continue
       }
@@ -73,7 +73,7 @@ export class HpackDecoder {
       index <= STATIC_FIELDS.length
         ? STATIC_FIELDS[index - 1]
         : this.#table[this.#table.length - (index - STATIC_FIELDS.length)]
-    if (field === undefined) throw malformed(`index ${index}, which is in no table`)
+    if (field === undefined) throw malformed(`index ${index} is not in any table`)
     return field
   }
 
@@ -86,7 +86,7 @@ export class HpackDecoder {
 
   #resize(bytes: number): void {
     if (bytes > TABLE_BYTES_MAX)
-      throw malformed(`a table of ${bytes} bytes, where ${TABLE_BYTES_MAX} are allowed`)
+      throw malformed(`table size of ${bytes} bytes exceeds the limit of ${TABLE_BYTES_MAX}`)
     this.#changes++
     this.#tableBytesMax = bytes
     this.#evict()
@@ -108,7 +108,7 @@ export class HpackDecoder {
       value += (byte & 127) << shift
       if (byte < 128) return value
     }
-    throw malformed('a number that is too long')
+    throw malformed('integer is too large')
   }
 
   #string(): string {
@@ -116,14 +116,14 @@ export class HpackDecoder {
     const length = this.#integer(7)
     const start = this.#at
     this.#at += length
-    if (this.#at > this.#bytes.length) throw malformed('a field that ends too early')
+    if (this.#at > this.#bytes.length) throw malformed('header field is truncated')
     if (huffman) return decodeHuffman(this.#bytes, start, this.#at)
     return Buffer.from(this.#bytes.buffer, this.#bytes.byteOffset + start, length).toString('latin1')
   }
 
   #byte(): number {
     const byte = this.#bytes[this.#at++]
-    if (byte === undefined) throw malformed('a field that ends too early')
+    if (byte === undefined) throw malformed('header field is truncated')
     return byte
   }
 }
@@ -131,4 +131,4 @@ export class HpackDecoder {
 const sizeOf = ([name, value]: Field): number => name.length + value.length + FIELD_BYTES
 
 const malformed = (what: string): ConnectionError =>
-  new ConnectionError(CODE.compressionError, `a header block holds ${what}`)
+  new ConnectionError(CODE.compressionError, `invalid header block: ${what}`)

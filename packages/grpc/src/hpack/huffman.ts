@@ -55,20 +55,20 @@ export function decodeHuffman(bytes: Uint8Array, start: number, end: number): st
       word = word * 2 + ((byte >> shift) & 1)
       bits++
       if (bits < WORD_BITS_MIN) continue
-      if (bits > WORD_BITS_MAX) throw malformed('a code word that is none')
+      if (bits > WORD_BITS_MAX) throw malformed('invalid Huffman code')
       const place = word - FIRST[bits]!
       if (place < 0 || place >= COUNT[bits]!) continue
       const symbol = SYMBOLS[OFFSET[bits]! + place]!
-      if (symbol === END_OF_STRING) throw malformed('the end-of-string symbol')
+      if (symbol === END_OF_STRING) throw malformed('Huffman string contains the end-of-string symbol')
       text[length++] = symbol
       word = 0
       bits = 0
     }
   }
   // What fills the last byte are the first bits of the end-of-string symbol: ones.
-  if (bits > 7 || word !== 2 ** bits - 1) throw malformed('a code word without its end')
+  if (bits > 7 || word !== 2 ** bits - 1) throw malformed('invalid Huffman padding')
   return text.toString('latin1', 0, length)
 }
 
 const malformed = (what: string): ConnectionError =>
-  new ConnectionError(CODE.compressionError, `a Huffman-coded header holds ${what}`)
+  new ConnectionError(CODE.compressionError, `invalid header block: ${what}`)

@@ -19,7 +19,7 @@ const FIRST_WRITTEN = 2
 export function* expectWholeHistory(machine: Machine): Step<void> {
   const missing = yield* findMissing(machine)
   if (missing !== null && (yield* lacksVersions(machine)))
-    throw new CorruptRecordError(historyStart(missing), `nothing is there of revision ${missing}`)
+    throw new CorruptRecordError(historyStart(missing), `revision ${missing} is missing`)
 }
 
 /** The first revision without a row. Reads the keys of the whole history. */

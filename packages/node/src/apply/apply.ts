@@ -165,7 +165,7 @@ function stopAtUnknown(turn: Turn, group: Group, { entry, problem }: NonNullable
   const where = `group ${group.id}, entry ${entry.index}: ${problem}`
   fatal(
     turn,
-    `This member stops: its release does not know a command in the log (${where}). Its data is unchanged. Start it with the release that the other members run, or a later one.`,
+    `This member is stopping: its release does not support a command in the log (${where}). Its data is unchanged. Start it with the release that the other members run, or a later one.`,
   )
 }
 

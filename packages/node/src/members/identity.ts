@@ -249,7 +249,7 @@ export const REFUSAL_SENTENCES: Readonly<Record<PeerRefusal, string>> = {
   otherDirectory: `The cluster knows this member with another data directory. This one was emptied or swapped, and may be missing votes and acknowledged writes. ${WAY_BACK}`,
   olderDirectory: `The cluster has seen a later state of this data directory. This one was rolled back, and may be missing votes and acknowledged writes. ${WAY_BACK}`,
   removedMember:
-    'This node stops: the member has been permanently removed from the cluster. Its data directory cannot be used again. To add a new member, run `kvorum member add`.',
+    'This node is stopping: the member has been permanently removed from the cluster. Its data directory cannot be used again. To add a new member, run `kvorum member add`.',
   copiedDirectory: `Another process is using, or has used, a copy of this data directory. ${WAY_BACK}`,
 }
 

@@ -110,12 +110,12 @@ function begin(turn: Turn, meta: MetaState, step: ShardStep): void {
 /** As if an operator had asked for it, with every right there is. */
 function beginSplit(turn: Turn, { auth }: MetaState, { group, at, reason }: SplitStep): void {
   if (turn.now < turn.state.metaCommandUntil) return
-  note(turn, 'info', 'A shard is to be split', { group, reason })
+  note(turn, 'info', 'Splitting a shard', { group, reason })
   proposeMeta(turn, { kind: 'splitShard', at, group }, auth.enabled ? auth.fence : null)
 }
 
 function beginMerge(turn: Turn, { auth }: MetaState, { group, right, reason }: MergeStep): void {
   if (turn.now < turn.state.metaCommandUntil) return
-  note(turn, 'info', 'Two shards are to be merged', { group, right, reason })
+  note(turn, 'info', 'Merging two shards', { group, right, reason })
   proposeMeta(turn, { kind: 'mergeShards', groups: [group, right] }, auth.enabled ? auth.fence : null)
 }

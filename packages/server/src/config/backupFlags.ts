@@ -28,7 +28,7 @@ const keep: Flag<number> = {
   kind: 'duration',
   argument: 'period',
   fallback: '30d',
-  help: 'How far back the backups of --backup-dirs go at least, such as 30d or 12h; 0 removes none.',
+  help: 'Minimum time that the backups in --backup-dirs cover, such as 30d or 12h; 0 keeps all.',
   parse: given => {
     const ms = given === '0' ? 0 : retentionOf(given)
     return typeof ms === 'string' ? rejected(ms) : accepted(ms)
@@ -39,7 +39,7 @@ export const BACKUP_FLAGS = {
   'backup-dirs': list(
     '',
     'dirs',
-    'Directories where this member makes backups by itself, each in a folder of its name. Default: none.',
+    'Directories for scheduled backups. Each member uses a subfolder with its name. Default: none.',
   ),
   'backup-interval': { ...interval, parse: given => interval.parse(withoutDays(given)) },
   'backup-keep': keep,
@@ -57,7 +57,9 @@ export function parseBackups(values: FlagValues): Parsed<BackupPlan | null> {
   if (directories.length === 0)
     return parity === 0 ? accepted(null) : rejected('--backup-parity needs --backup-dirs.')
   if (directories.length > 1 && parity === 0)
-    return rejected('--backup-dirs has several directories: say with --backup-parity how many may be lost.')
+    return rejected(
+      '--backup-dirs has several directories: set --backup-parity to the number that can be lost.',
+    )
   if (new Set(directories.map(path => resolve(path))).size < directories.length)
     return rejected('--backup-dirs names a directory twice.')
   if (parity >= directories.length)

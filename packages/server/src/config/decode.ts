@@ -12,7 +12,7 @@ export function decodeText(content: string | Uint8Array): Parsed<string> {
         : new TextDecoder(encodingOf(content), { fatal: true }).decode(content)
     return accepted(text.replace(/\r\n?/g, '\n').replace(WEB_SPACES, plainSpaces))
   } catch {
-    return rejected('is not UTF-8: save it in this encoding.')
+    return rejected('is not UTF-8: save it as UTF-8.')
   }
 }
 

@@ -4,6 +4,6 @@ export const ENCRYPTION_FLAGS = {
   'encryption-key-file': text(
     '',
     'file',
-    'Keys that the data on disk is encrypted with, one a line; the first is in use. Default: no encryption.',
+    'File with the keys that encrypt the data on disk, one per line; the first is active. Default: no encryption.',
   ),
 } as const satisfies Readonly<Record<string, Flag<unknown>>>

@@ -63,7 +63,9 @@ export const featureGates: Flag<FeatureGates> = {
       .split(',')
       .map(item => item.split('=')[0]!.trim())
       .filter(name => name !== '' && !hasEffect(name))
-    return idle.length === 0 ? null : `has no effect for ${idle.join(', ')}: this server does not have them`
+    return idle.length === 0
+      ? null
+      : `has no effect for ${idle.join(', ')}: this server does not support them`
   },
 }
 

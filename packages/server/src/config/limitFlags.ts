@@ -70,7 +70,7 @@ export const LIMIT_FLAGS = {
   'grpc-transport': choice(
     GRPC_TRANSPORTS,
     'own',
-    'gRPC implementation: that of kvorum (own), or the library grpc-js.',
+    "gRPC implementation: kvorum's (own), or the grpc-js library.",
   ),
   'connection-thread': bool(
     false,
@@ -84,7 +84,7 @@ export const LIMIT_FLAGS = {
   console: choice(
     CONSOLE_MODES,
     'read-only',
-    'The page at /console: whether there is one, and whether it offers to change keys, leases and alarms.',
+    'Whether /console is served, and whether it can change keys, leases and alarms.',
   ),
   'listen-client-http-urls': list(
     '',

@@ -22,7 +22,7 @@ export const QUOTA_FLAGS = {
   quotas: list(
     '',
     'quotas',
-    'Most that may be stored, such as prefix:/logs/=100MB,user:app=1GB,prefix:/jobs/=10000keys; more writes are refused.',
+    'Storage limits, such as prefix:/logs/=100MB,user:app=1GB,prefix:/jobs/=10000keys; more writes are refused.',
   ),
 } as const satisfies Readonly<Record<string, Flag<unknown>>>
 
@@ -53,14 +53,14 @@ function parseLimit(item: string): Parsed<Limit> {
   const [, kind = '', name = '', size = ''] = /^(user|prefix)\s*:\s*(\S.*?)\s*=\s*([^=]*)$/i.exec(item) ?? []
   if (name === '')
     return rejected(
-      `--quotas must be quotas such as prefix:/logs/=100MB, user:app=1GB or prefix:/jobs/=10000keys, not "${item}".`,
+      `--quotas takes entries such as prefix:/logs/=100MB, user:app=1GB or prefix:/jobs/=10000keys, not "${item}".`,
     )
   if (kind.toLowerCase() === 'user' && name === 'root')
     return rejected(`--quotas cannot limit the user root, who may write everything.`)
   const amount = parseAmount(size)
   if (amount === null)
     return rejected(
-      `--quotas must allow ${kind.toLowerCase()}:${name} a number of bytes or keys from 1 on, such as 100MB, 64MiB, ` +
+      `--quotas: the limit for ${kind.toLowerCase()}:${name} must be a positive number of bytes or keys, such as 100MB, 64MiB, ` +
         `1048576 or 10000keys, not "${size}".`,
     )
   const about =

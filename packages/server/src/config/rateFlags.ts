@@ -32,7 +32,7 @@ export function parseRates(values: FlagValues): Parsed<readonly RateLimit[]> {
     const limit = parseRate(item)
     if (limit === null)
       return rejected(
-        `--rate-limits must be limits such as user:app=100 or prefix:/logs/=50, with a whole number up to ` +
+        `--rate-limits takes entries such as user:app=100 or prefix:/logs/=50, with a whole number up to ` +
           `${PER_SECOND_MAX} of calls per second, not "${item}".`,
       )
     limits.push(limit)

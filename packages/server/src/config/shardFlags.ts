@@ -31,7 +31,7 @@ const splitSize: Flag<number | null> = {
     const bytes = /^[0-9]{1,15}$/.test(given) ? Number(given) : Number.NaN
     return bytes === 0 || bytes >= SPLIT_BYTES_MIN
       ? accepted(bytes)
-      : rejected(`must be 0 or a whole number of bytes from ${SPLIT_BYTES_MIN} on, not "${given}"`)
+      : rejected(`must be 0 or a whole number of at least ${SPLIT_BYTES_MIN} bytes, not "${given}"`)
   },
 }
 
@@ -69,7 +69,7 @@ const zone: Flag<string> = {
   kind: 'text',
   argument: 'name',
   fallback: NO_ZONE,
-  help: 'Where this member stands, such as a rack or a city: the replicas of a shard are spread over the zones.',
+  help: 'Zone of this member, such as a rack or a city. The replicas of a shard are spread across zones.',
   parse: given => {
     if (given.toLowerCase() === NO_ZONE) return accepted('')
     return SERVICE_WORD.test(given)
@@ -88,7 +88,7 @@ export const SHARD_FLAGS = {
   'dead-node-after': duration(
     '5m',
     10_000,
-    'How long a member may be away before its replicas are rebuilt on other members.',
+    'How long a member may be down before its replicas are rebuilt on other members.',
   ),
   'shard-split-size': splitSize,
   'shard-merge-size': mergeSize,

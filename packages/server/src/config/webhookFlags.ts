@@ -8,7 +8,7 @@ export const WEBHOOK_FLAGS = {
   'webhook-urls': list(
     '',
     'urls',
-    'URLs that are told with a POST what `kvorum doctor` finds. Set it on all members; the leader sends.',
+    'URLs that receive the findings of `kvorum doctor` in a POST. Set it on all members; the leader sends.',
   ),
 } as const satisfies Readonly<Record<string, Flag<unknown>>>
 
@@ -21,5 +21,7 @@ export function parseWebhooks(values: FlagValues): Parsed<readonly URL[]> {
   const wrong = urls.findIndex(url => url === null || !/^https?:$/.test(url.protocol) || url.hostname === '')
   return wrong < 0
     ? accepted(urls.filter(url => url !== null))
-    : rejected(`--webhook-urls must be URLs such as https://example.org/alerts; number ${wrong + 1} is none.`)
+    : rejected(
+        `--webhook-urls must be URLs such as https://example.org/alerts; entry ${wrong + 1} is not valid.`,
+      )
 }

@@ -22,7 +22,7 @@ export async function serveDns(
   if (dnsListen.length === 0) return []
   const questions = new Counter({
     name: 'kvorum_dns_questions_total',
-    help: 'Questions over DNS to this member, by the outcome: a response code of DNS, or dropped.',
+    help: 'DNS queries to this member, by outcome: a DNS response code, or dropped.',
     labelNames: ['outcome'],
     registers: [registry],
   })
@@ -33,7 +33,7 @@ export async function serveDns(
     toldAt = performance.now()
     edge.logger.warn(
       { outcome },
-      'A DNS question was malformed or dropped. kvorum_dns_questions_total counts all of them',
+      'A DNS query was malformed or dropped. kvorum_dns_questions_total counts all of them',
     )
   }
   const source = remembered(sourceOf(trusted(edge), zone), () => performance.now())
@@ -57,7 +57,7 @@ export async function serveDns(
 function problemOf(address: string, code: string | undefined): string {
   const what = `--dns-listen: the address ${address}`
   if (code === 'EADDRINUSE') return `${what} is already in use.`
-  if (code === 'EADDRNOTAVAIL') return `${what} is not one of this machine.`
-  if (code === 'EACCES') return `${what} may not be used by this user; ports from 1024 on may.`
+  if (code === 'EADDRNOTAVAIL') return `${what} does not belong to this machine.`
+  if (code === 'EACCES') return `${what} is not allowed for this user; use a port of 1024 or higher.`
   return `${what} cannot be used (${code ?? 'unknown error'}).`
 }

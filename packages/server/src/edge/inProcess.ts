@@ -99,7 +99,7 @@ class OwnCall extends UnaryCall {
 }
 
 /** As over gRPC: the caller may ask again. */
-const BROKEN_OFF: CallStatus = { code: 14, details: 'a large answer was broken off', metadata: [] }
+const BROKEN_OFF: CallStatus = { code: 14, details: 'a large response was interrupted', metadata: [] }
 
 async function wholeOf(answer: LargeRange): Promise<Uint8Array> {
   try {

@@ -31,7 +31,7 @@ export function parseKeys(content: Uint8Array): Parsed<readonly Uint8Array[]> {
       return rejected(`has no key on line ${at + 1}. A key is 32 bytes in base64 or hexadecimal: ${HOW}.`)
     if (!keys.some(known => Buffer.compare(known, key) === 0)) keys.push(key)
   }
-  return keys.length === 0 ? rejected(`has no key. Make one: ${HOW}.`) : accepted(keys)
+  return keys.length === 0 ? rejected(`has no key. Create one: ${HOW}.`) : accepted(keys)
 }
 
 const HOW = 'openssl rand -base64 32'

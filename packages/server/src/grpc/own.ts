@@ -136,14 +136,18 @@ class OneMessage extends UnaryCall implements CallSink {
     if (this.#request !== null)
       return this.#call.refuse({
         code: UNIMPLEMENTED,
-        details: 'more than one message for a call that takes one',
+        details: 'this method takes one request message, but got more',
       })
     this.#request = this.#call.keep(bytes)
   }
 
   halfClosed(): void {
     if (this.#request !== null) this.run(this.#request)
-    else this.#call.refuse({ code: UNIMPLEMENTED, details: 'no message for a call that takes one' })
+    else
+      this.#call.refuse({
+        code: UNIMPLEMENTED,
+        details: 'this method takes one request message, but got none',
+      })
   }
 
   gone(): void {

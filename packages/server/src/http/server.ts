@@ -176,7 +176,7 @@ function takeAnyBody(app: FastifyInstance): void {
 }
 
 const isSafe = (method: string): boolean => method === 'GET' || method === 'HEAD'
-const UNNAMED = 'The page that sends this is of an origin that --cors does not name.\n'
+const UNNAMED = 'The origin of this request is not listed in --cors.\n'
 
 function addCors(app: FastifyInstance, origins: readonly string[]): void {
   const any = origins.includes('*')

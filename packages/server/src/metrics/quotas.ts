@@ -7,13 +7,13 @@ export function createQuotaMetrics(registry: Registry, quotas: Quotas | null): (
   const labelNames = ['quota', 'unit'] as const
   const used = new Gauge({
     name: 'kvorum_quota_used',
-    help: 'What is stored of what a quota of --quotas allows, in bytes or keys.',
+    help: 'Usage of a quota in --quotas, in bytes or keys.',
     labelNames,
     registers,
   })
   const limit = new Gauge({
     name: 'kvorum_quota_limit',
-    help: 'What a quota of --quotas allows, in bytes or keys.',
+    help: 'Limit of a quota in --quotas, in bytes or keys.',
     labelNames,
     registers,
   })

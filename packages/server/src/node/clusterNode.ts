@@ -400,7 +400,7 @@ async function openOwnLog({ logger }: NodeSetup, parts: OwnLogParts): Promise<Ow
   if (recovered.peersInDoubt) {
     logger.warn(
       {},
-      'the log has lost what it knew of the other members, so an old copy of their data directory may not be recognised',
+      'the log has lost its records of the other members, so an old copy of their data directory may not be recognised',
     )
   }
   return {

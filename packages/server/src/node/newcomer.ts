@@ -32,7 +32,7 @@ export async function newcomer(setup: NodeSetup, directory: DirectoryIdentity | 
   }
   if (directory !== null && (answer.node !== directory.nodeId || answer.cluster !== directory.clusterId)) {
     throw new StartError(
-      'The data directory belongs to another member than the one that was added with these peer URLs: ' +
+      'The data directory belongs to a different member from the one that was added with these peer URLs: ' +
         'use an empty directory.',
     )
   }

@@ -72,7 +72,7 @@ export function tellWhatCounts(
   if (hasMoved)
     logger.warn(
       { peerUrls: own.peerUrls, flag: config.advertisePeerUrls },
-      'the cluster has other peer URLs for this member than --initial-advertise-peer-urls, and uses those: ' +
+      'the cluster uses peer URLs for this member that differ from --initial-advertise-peer-urls: ' +
         `change them with "kvorum member update ${self.toString(16)} --peer-urls=..."`,
     )
   if (settings === null || config.discovery !== null || isAsFounded(config, settings)) return
@@ -82,7 +82,7 @@ export function tellWhatCounts(
       members: members.map(({ name, peerUrls }) => `${name}=${peerUrls.join()}`),
       splitKeys: settings.initialSplitKeys,
     },
-    'the --initial-... flags differ from those of the first start and are ignored: the data directory decides',
+    'the --initial-... flags differ from those of the first start and are ignored: the data directory takes precedence',
   )
 }
 

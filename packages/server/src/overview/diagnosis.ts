@@ -81,7 +81,7 @@ function margin(facts: Facts): { readonly spare: number; readonly text: string }
   const spareOf = (ids: readonly string[]): number =>
     ids.filter(id => running.has(id)).length - Math.floor(ids.length / 2) - 1
   const ofCluster = spareOf(metaVoters.length > 0 ? metaVoters : voters.map(({ id }) => id))
-  if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority nothing can be written' }
+  if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority, nothing can be written' }
   const spare = shards.reduce((least, { replicas }) => Math.min(least, spareOf(replicas)), ofCluster)
   const stopped = shards.filter(({ replicas }) => spareOf(replicas) < 0).map(({ id }) => id)
   return {
@@ -129,9 +129,9 @@ function slowDisk({ diskWriteMs, slowness }: MemberReport): About[] {
   return warning(
     'slowDisk',
     diskWriteMs < SLOW_WRITE_MS
-      ? 'Its disk was slow a moment ago, so it leads nothing for now.'
+      ? 'Its disk was slow recently, so it is not acting as a leader for now.'
       : `Its disk is slow: writes to the log take up to ${Math.round(diskWriteMs)} ms.`,
-    'See who else uses the disk (iostat -x 1), or move the log to a faster one: --wal-dir',
+    'Check what else is using the disk (iostat -x 1), or move the log to a faster one: --wal-dir',
   )
 }
 
@@ -146,11 +146,11 @@ function recentDamage({ lastDamage, time, isReady }: MemberReport): About[] {
 
 function lateLoop({ eventLoopDelayMs, slowness, cpu }: MemberReport): About[] {
   if (eventLoopDelayMs < LATE_LOOP_MS && slowness !== 'event loop') return []
-  const why = cpu >= BUSY_CPU ? 'it uses a whole processor' : 'the machine is short of processors or memory'
+  const why = cpu >= BUSY_CPU ? 'it is using a full CPU core' : 'the machine is short of CPU or memory'
   return warning(
     'eventLoopLate',
-    `Its process runs up to ${eventLoopDelayMs} ms late: ${why}.`,
-    'See what else runs on the machine (top), or spread the load: kvorum shard list',
+    `Its event loop is delayed by up to ${eventLoopDelayMs} ms: ${why}.`,
+    'Check what else is running on the machine (top), or spread the load: kvorum shard list',
   )
 }
 
@@ -158,9 +158,10 @@ const FREE_SPACE = 'Free some space: df -h, du -xh'
 
 /** What a disk without room means for the cluster. */
 const WITHOUT_ROOM: Readonly<Partial<Record<DiskRoomLeft, string>>> = {
-  low: 'Its disk is nearly full: where it leads, it refuses writes that need space.',
+  low: 'Its disk is nearly full: as a leader, it refuses writes that need space.',
   full: 'Its disk is full: it acknowledges no writes.',
-  behind: 'Its disk is full: it acknowledges no writes, and linearizable reads through it wait for room.',
+  behind:
+    'Its disk is full: it acknowledges no writes, and its linearizable reads wait until there is space.',
 }
 
 function shortOfDisk({ diskRoom, diskFreeBytes, diskTotalBytes }: MemberReport): About[] {
@@ -190,7 +191,7 @@ function lagging({ replicas }: MemberReport): About[] {
   return warning(
     'replicaLags',
     `Its replica of shard ${worst.shard} is ${worst.lag} entries behind.`,
-    'It catches up by itself if its disk and processor let it: kvorum status --watch',
+    'It will catch up if its disk and CPU are fast enough: kvorum status --watch',
   )
 }
 
@@ -199,7 +200,7 @@ function wrongClock({ time }: MemberReport, now: number): About[] {
   if (Math.abs(offMs) < CLOCK_MS) return []
   return warning(
     'clockDiffers',
-    `Its clock is ${(Math.abs(offMs) / 1000).toFixed(1)} s ${offMs > 0 ? 'ahead' : 'behind'}. Data is safe; times in logs and certificates are not.`,
+    `Its clock is ${(Math.abs(offMs) / 1000).toFixed(1)} s ${offMs > 0 ? 'ahead' : 'behind'}. Data is safe, but log timestamps and certificate checks may be wrong.`,
     'Set up time synchronisation: timedatectl',
   )
 }
@@ -212,8 +213,11 @@ function oldCertificate({ certificatesEnd }: MemberReport, now: number): About[]
     {
       code: 'certificateEnds',
       severity: days < 1 ? 'critical' : 'warning',
-      text: days < 0 ? 'A certificate of it has expired.' : `A certificate of it expires in ${days} days.`,
-      next: 'Replace the file; the member reads it again by itself',
+      text:
+        days < 0
+          ? 'One of its certificates has expired.'
+          : `One of its certificates expires in ${days} days.`,
+      next: 'Replace the file; the member reloads it automatically',
     },
   ]
 }
@@ -223,7 +227,7 @@ function slowWatchers(report: MemberReport): About[] {
   return warning(
     'watchersSlow',
     `Some of its watchers are behind: ${report.slowWatchers} of ${report.watchers}.`,
-    'Their programs read too slowly, or begin far in the past. Look at what they do with each event',
+    'Their clients read too slowly, or started at an old revision. Check how they handle each event',
   )
 }
 
@@ -235,8 +239,8 @@ const notReady = ({ isReady, problems, diskRoom }: MemberReport): About[] =>
         {
           code: 'notReady',
           severity: 'critical',
-          text: `It does not serve: ${problems.join('; ') || 'the reason is not known'}.`,
-          next: 'Its log says more: kvorum events',
+          text: `It is not serving: ${problems.join('; ') || 'the reason is not known'}.`,
+          next: 'See its log for details: kvorum events',
         },
       ]
 
@@ -250,7 +254,7 @@ const brokenLinks = (told: readonly Told[], facts: Facts): Finding[] =>
         member,
         warning(
           'linkBroken',
-          `It does not reach ${nameOf(other)}, which answers others.`,
+          `It cannot reach ${nameOf(other)}, although other members can.`,
           `Check the network and firewalls from it to ${other.peerUrls.join(', ')}`,
           nameOf(other),
         ),
@@ -294,7 +298,7 @@ function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
       : warning(
           'leaderChanges',
           `The leader has changed ${elections} times in 15 minutes.`,
-          'Connections break, or the network, a disk or a processor is too slow for --election-timeout: kvorum events',
+          'Connections are dropping, or the network, a disk or a CPU is too slow for --election-timeout: kvorum events',
         )),
     ...fullQuotas(members),
     ...hot.flatMap(shard =>

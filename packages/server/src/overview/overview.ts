@@ -178,7 +178,11 @@ export class Overview {
     if (peer === undefined || (!peer.connected && relay === undefined))
       return { value: null, silence: 'there is no connection to it' }
     if (peer.level < ANSWERS)
-      return { value: null, silence: 'it runs an older release, which tells nothing', isOlder: true }
+      return {
+        value: null,
+        silence: 'it runs an older release, which does not report its status',
+        isOlder: true,
+      }
     const through = relay === undefined ? null : nodeId(relay.node)
     return heard(await this.#questions.ask(nodeId(member.id), question, ANSWER_MS, through))
   }
@@ -207,7 +211,7 @@ export interface Heard<Value> {
 
 const heard = <Value>(answer: string | null): Heard<Value> =>
   answer === null || answer === ''
-    ? { value: null, silence: 'it gave no answer in time' }
+    ? { value: null, silence: 'it did not respond in time' }
     : { value: JSON.parse(answer) as Value, silence: '' }
 
 const leadersIn = (members: readonly MemberOverview[]): Map<number, string> =>

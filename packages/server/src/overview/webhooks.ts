@@ -188,7 +188,7 @@ class Target {
     // Without the path: it may be a secret.
     this.#logger.warn(
       { host: this.#url.host, problem, tries: this.#failures },
-      'A webhook did not take a notice',
+      'A webhook notification could not be delivered',
     )
     if (this.#failures >= TRIES) return this.#done(body)
     this.#pausedLooks = RETRY_LOOKS

@@ -26,7 +26,7 @@ export function oneZoneShards({ members, shards }: Pick<ClusterReport, 'members'
     subject: zone,
     text: `Without zone ${zone}, ${shardsText(ids)} cannot be written: too many of the replicas are there.`,
     next: canMove
-      ? 'A replica moves by itself (kvorum shard plan), unless members elsewhere are away, full or drained: kvorum node list'
+      ? 'A replica is moved automatically (kvorum shard plan), unless the members elsewhere are down, full or drained: kvorum node list'
       : 'Add members in the other zones: kvorum member add',
   }))
 }

@@ -86,7 +86,7 @@ export class Follower {
       const reason = await this.#count(ranges, signal).catch((error: unknown) => String(error))
       if (signal.aborted) return
       this.#forget()
-      this.#edge.logger.debug({ reason }, 'the keys of a quota are counted again')
+      this.#edge.logger.debug({ reason }, 'recounting the keys of a quota')
       await delay(AGAIN_MS, undefined, { signal, ref: false }).catch(() => undefined)
     }
   }

@@ -23,7 +23,7 @@ export class AnswerLost extends Error {
   override readonly name = 'AnswerLost'
 
   constructor({ code }: Pick<KvError, 'code'>) {
-    super(`the rest of a large answer could not be read (${code})`)
+    super(`the rest of a large response could not be read (${code})`)
   }
 }
 

@@ -64,7 +64,7 @@ function found(catalogue: Catalogue, request: Request): Response {
   const extension = request.file_containing_extension
   if (extension !== null) return missing(`extension ${extension.extension_number}`)
   const { grpc: error_code } = STATUS.invalidArgument
-  return { error_response: { error_code, error_message: 'the request asks for nothing' } }
+  return { error_response: { error_code, error_message: 'the request is empty' } }
 }
 
 const SERVICES: readonly pb.ServiceResponse[] = [...new Set(RPCS.map(rpc => rpc.service))]

@@ -91,7 +91,7 @@ export class Checker {
       const ended = await this.#follow(signal).catch((error: unknown) => String(error))
       if (signal.aborted) return
       if (ended !== NOTHING)
-        this.#edge.logger.debug({ reason: ended }, 'the services that are checked are read again')
+        this.#edge.logger.debug({ reason: ended }, 'reloading the services that have health checks')
       await delay(AGAIN_MS, undefined, { signal, ref: false }).catch(() => undefined)
     }
   }
@@ -182,7 +182,7 @@ export class Checker {
     if (this.#hasToldFull) return
     this.#hasToldFull = true
     const most = this.#checkedMax
-    this.#edge.logger.warn({ most }, 'there are more services with checks than are checked')
+    this.#edge.logger.warn({ most }, 'too many instances have health checks, so some are not checked')
   }
 }
 
@@ -225,7 +225,7 @@ class Checked implements Recurring {
 
   readonly run = (): Promise<void> =>
     this.#check().catch((error: unknown) =>
-      this.#edge.logger.error({ error: String(error) }, 'what a check has found could not be noted'),
+      this.#edge.logger.error({ error: String(error) }, 'the result of a health check could not be stored'),
     )
 
   async #check(): Promise<void> {
@@ -266,7 +266,10 @@ class Checked implements Recurring {
     const { logger } = this.#edge
     const instance = fromUtf8(this.#found.key).slice(SERVICES.length)
     if (next === null)
-      logger.warn({ instance, reason }, 'an instance of a service was removed: its checks fail')
+      logger.warn(
+        { instance, reason },
+        'an instance of a service was removed because its checks keep failing',
+      )
     else if (reason === null) logger.info({ instance }, 'an instance of a service is healthy')
     else logger.warn({ instance, reason }, 'an instance of a service is unhealthy')
   }

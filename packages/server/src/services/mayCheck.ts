@@ -15,7 +15,7 @@ export interface CheckRules {
 const REFUSED: readonly (readonly [why: string, networks: readonly string[]])[] = [
   ['a loopback address', ['127.0.0.0/8', '::1/128']],
   [
-    'an address where clouds answer questions about their machines',
+    'a cloud metadata address',
     [
       '169.254.169.254/32',
       '169.254.170.0/24',
@@ -59,14 +59,14 @@ export function mayCheck(address: string, port: number, rules: CheckRules): Pars
   if (isIP(address) === 0 || address.includes('%')) return rejected(`${address} is not an IP address`)
   const meant = plainAddress(address)
   if (rules.members.has(placeOf(meant, port)))
-    return rejected(`at ${address}:${port} a member of this cluster listens`)
+    return rejected(`${address}:${port} is the address of a member of this cluster`)
   if (rules.only !== null && !isIn(rules.only, meant))
     return rejected(`${address} is not in --service-check-only`)
   if (isIn(rules.allow, meant)) return accepted(address)
   const refused = REFUSED_LISTS.find(({ list }) => isIn(list, meant))
   return refused === undefined
     ? accepted(address)
-    : rejected(`${address} is ${refused.why}, and --service-check-allow does not have it`)
+    : rejected(`${address} is ${refused.why}, and is not in --service-check-allow`)
 }
 
 /** The same for every way to write the address. */

@@ -23,7 +23,7 @@ export async function readAlarms(source: Buckets): Promise<Alarms> {
       if (alarm !== null) active.push({ member: nodeId(memberID), alarm })
     }
   }
-  if (active.length > LIMITS.alarmsMax) throw new BboltError('there are more alarms than can be taken')
+  if (active.length > LIMITS.alarmsMax) throw new BboltError('there are too many alarms')
   return restoredAlarms(active)
 }
 

@@ -69,7 +69,7 @@ export async function readAuth(source: Buckets): Promise<AuthState> {
     users.set(user.name, user)
   }
   if (users.size > LIMITS.authUsersMax || roles.size > LIMITS.authRolesMax)
-    throw new BboltError('there are more users or roles than can be taken')
+    throw new BboltError('there are too many users or roles')
   if (enabled && !users.has('root')) throw new BboltError('authentication is on and there is no user root')
   const fence = auth.has('authEnabled') ? 1 : 0
   return { enabled, revision, fence, users, roles, tokens: new Map() }
@@ -78,7 +78,7 @@ export async function readAuth(source: Buckets): Promise<AuthState> {
 function nameOf(bytes: Uint8Array): string {
   const name = Buffer.from(bytes).toString('utf8')
   if (name === '' || bytes.length > LIMITS.authNameBytesMax || !Buffer.from(name).equals(bytes))
-    throw new BboltError('a user or role has a name that cannot be taken')
+    throw new BboltError('a user or role has an invalid name')
   return name
 }
 

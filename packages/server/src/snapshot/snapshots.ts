@@ -127,7 +127,7 @@ export class Snapshots {
         return await work(held)
       } catch (error) {
         if (!(error instanceof HeldStateLost) || tries >= TRIES) return this.#failure(error, signal)
-        this.#logger.info({ reason: error.message }, 'the shards are read once more')
+        this.#logger.info({ reason: error.message }, 'reading the shards again for the snapshot')
       } finally {
         held.close()
       }

@@ -38,7 +38,8 @@ async function restoreForAMoment(place: Place, newest: Piece | undefined, keyFil
   try {
     const argv = [`--data-dir=${join(folder, 'data')}`, `--encryption-key-file=${keyFile}`]
     const loaded = loadConfig({ argv, environment: {}, readFile: () => '' })
-    if (loaded.kind !== 'run') throw new BackupError('The backup cannot be tried: the settings are refused.')
+    if (loaded.kind !== 'run')
+      throw new BackupError('The trial restore cannot run: its settings are invalid.')
     const backup = { place, revision: newest.revision, time: newest.takenAt }
     await restoreSnapshot({
       ...{ file: place.name, backup, config: loaded.config },

@@ -16,12 +16,12 @@ export function elementAt(bytes: Uint8Array, at: number, end: number): Element {
   let length = bytes[at + 1] ?? NaN
   if (length >= 0x80) {
     const lengthBytes = length & 0x7f
-    if (lengthBytes === 0 || lengthBytes > 4) throw new Error('a length that DER does not have')
+    if (lengthBytes === 0 || lengthBytes > 4) throw new Error('invalid DER length')
     length = 0
     for (const last = content + lengthBytes; content < last; content++)
       length = length * 256 + (bytes[content] ?? NaN)
   }
-  if (!(content + length <= end)) throw new Error('a value that is not whole')
+  if (!(content + length <= end)) throw new Error('truncated DER value')
   return { tag: bytes[at]!, start: at, content, end: content + length }
 }
 

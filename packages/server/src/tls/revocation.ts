@@ -53,7 +53,7 @@ export function judgeRevoked(
     const { issuer, serial } = identityOf(raw)
     return lists.some(list => list.issuer === issuer && list.serials.has(serial))
   }
-  return authoritiesOf(certificate).some(isRevoked) ? 'the authority of its certificate is revoked' : null
+  return authoritiesOf(certificate).some(isRevoked) ? 'the issuer of its certificate has been revoked' : null
 }
 
 /** From the one that signed it up; the last one has signed itself, or is not known. */

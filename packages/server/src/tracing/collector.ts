@@ -37,7 +37,8 @@ export class Collector implements SpanExporter {
   }
 
   #took(): void {
-    if (this.#isAway) this.#logger.info({ collector: this.#address }, 'the collector accepts traces again')
+    if (this.#isAway)
+      this.#logger.info({ collector: this.#address }, 'the collector is accepting traces again')
     this.#isAway = false
   }
 
@@ -46,7 +47,7 @@ export class Collector implements SpanExporter {
     if (!this.#isAway)
       this.#logger.warn(
         { collector: this.#address, error: error?.message ?? 'unknown' },
-        'the collector accepts no traces. They are lost until it does; requests are not affected; ' +
+        'the collector is not accepting traces. They are dropped until it does; requests are not affected; ' +
           'see --distributed-tracing-address',
       )
     this.#isAway = true

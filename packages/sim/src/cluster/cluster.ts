@@ -64,7 +64,7 @@ function balanceOf({ balanced, splitBytes, busyRequests }: ClusterOptions): Bala
 }
 
 /** What the node notes of it; only for the coverage. */
-const SPLIT_BY_ITSELF = 'A shard is to be split'
+const SPLIT_BY_ITSELF = 'Splitting a shard'
 const MISSED_MERGE = 'This node missed a merge'
 
 /** All nodes of a run with what lies between and around them. */

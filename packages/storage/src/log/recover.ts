@@ -323,8 +323,7 @@ function judgeGroup(replay: Replay, group: GroupLog, findings: Finding[]): void 
   const missing = missingIn(group)
   if (missing === null) return
   const cause =
-    replay.damaged.get(group.group) ??
-    (replay.allInDoubt ? 'records were lost that do not say whose' : undefined)
+    replay.damaged.get(group.group) ?? (replay.allInDoubt ? 'records of unknown groups were lost' : undefined)
   group.corrupt = cause === undefined ? missing : `${missing}: ${cause}`
   findings.push(finding('incompleteGroup', '', 0, `group ${group.group}: ${group.corrupt}`))
 }

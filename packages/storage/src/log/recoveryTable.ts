@@ -21,25 +21,25 @@ interface RecoveryRow {
 }
 
 export const RECOVERY_TABLE = {
-  emptyDirectory: row('use', 'A new directory. A wiped one is told from it by the other members.'),
+  emptyDirectory: row('use', 'A new directory. Only the other members can tell it from a wiped one.'),
   cleanEnd: row('use', 'The newest segment ends with a whole batch.'),
   padding: row('cut', 'Only zeros follow the last whole batch: a busy log writes them ahead.'),
   tornTail: row(
     'cut',
     'No later batch names an offset behind the damage, so the damaged batch was the last one and its sync ' +
-      'need not have returned. It goes as a whole; of what it held nothing was promised.',
+      'may not have finished. The whole batch is dropped; nothing in it was acknowledged.',
   ),
   unusedSegment: row(
     'remove',
-    'The newest segment has a damaged header and no record: its making was interrupted.',
+    'The newest segment has a damaged header and no record: its creation was interrupted.',
   ),
-  temporaryFile: row('remove', 'A file that was being made when the process ended.'),
-  partialReserve: row('remove', 'The reserve has another size than it should; it is made again.'),
-  purgedSegment: row('remove', 'A purge wrote down that nobody needs it, and was interrupted.'),
+  temporaryFile: row('remove', 'A file that was being created when the process exited.'),
+  partialReserve: row('remove', 'The reserve file has the wrong size, and is recreated.'),
+  purgedSegment: row('remove', 'An interrupted purge had already recorded that it is not needed.'),
   foreignFile: row('note', 'Not a file of the log; left alone.'),
   damagedHeader: row(
     'note',
-    'A segment header is damaged, but its records are whole and follow on those before them: nothing is lost.',
+    'A segment header is damaged, but its records are intact and continue the previous segment: nothing is lost.',
   ),
   damagedWatermark: row('note', 'A begin or cover record is damaged; it holds nothing of any group.'),
   damagedIdentity: row(
@@ -52,7 +52,7 @@ export const RECOVERY_TABLE = {
     'The record was synced: a later batch says so. Its header is whole and names the group.',
   ),
   incompleteGroup: row('failGroup', 'Records of this group are missing from what remains of the log.'),
-  lostRecords: row('failAll', 'Synced records are unreadable, and nothing says whose they were.'),
+  lostRecords: row('failAll', 'Synced records are unreadable, and their group is unknown.'),
   missingSegment: row('failAll', 'A segment between others, or before the first, is missing.'),
   headersDamaged: row(
     'refuse',
@@ -70,7 +70,7 @@ export const RECOVERY_TABLE = {
   encrypted: row('refuse', 'it is encrypted. Name the file with its keys in --encryption-key-file'),
   otherKeys: row(
     'refuse',
-    'entries in it were changed, or encrypted with other keys than those of this data directory',
+    'entries in it were changed, or encrypted with keys that do not belong to this data directory',
   ),
 } as const
 

@@ -5,8 +5,8 @@ import { isFromElsewhere } from '../origin.js'
 import type { ConsoleMode } from './modes.js'
 import { readPage, type Page } from './page.js'
 
-const OFF = 'The console of this member is switched off: --console=off.\n'
-const FOREIGN = 'The console answers only its own page.\n'
+const OFF = 'The console of this member is turned off: --console=off.\n'
+const FOREIGN = 'The console only accepts requests from its own page.\n'
 
 /** The page, and what it has to know of this server before it asks for anything else. It changes nothing by itself. */
 export function addConsole(app: FastifyInstance, mode: ConsoleMode): void {

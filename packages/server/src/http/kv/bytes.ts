@@ -32,6 +32,6 @@ export const bytes: Shape<Uint8Array> = {
     const { base64, ...rest } = (found ?? {}) as Readonly<Record<string, unknown>>
     if (typeof base64 === 'string' && isBase64(base64) && Object.keys(rest).length === 0)
       return Buffer.from(base64, 'base64')
-    throw new MalformedError(`${where} has to be text or {"base64":"..."}`)
+    throw new MalformedError(`${where} must be text or {"base64":"..."}`)
   },
 }

@@ -35,7 +35,7 @@ function revisionsOf(name: string, header: string, weak: boolean): readonly numb
   const revisions: number[] = []
   for (let rest = header; rest.trim() !== '';) {
     const [all, isWeak, quoted, bare] = TAG.exec(rest) ?? []
-    if (all === undefined) throw new MalformedError(`${name} has to be *, or an ETag such as "12"`)
+    if (all === undefined) throw new MalformedError(`${name} must be *, or an ETag such as "12"`)
     // As a tag it would match nothing, and a write meant only to create its key would overwrite it.
     if (quoted === '*') throw new MalformedError(`write the * in ${name} without quotes`)
     const revision = Number(/^\d+$/.test(quoted ?? bare!) ? (quoted ?? bare) : Number.NaN)

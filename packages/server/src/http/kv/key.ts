@@ -15,7 +15,7 @@ export function keyIn(url: string): Buffer {
   const path = url.slice('/kv/'.length).split('?', 1)[0]!
   if (/%(?![0-9a-f]{2})/i.test(path))
     throw new MalformedError(
-      'a % in the path has to be followed by two hexadecimal digits: write %25 for a literal %',
+      'a % in the path must be followed by two hexadecimal digits: write %25 for a literal %',
     )
   const decoded = path.replaceAll(/%(..)/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
   return Buffer.from(decoded, 'latin1')

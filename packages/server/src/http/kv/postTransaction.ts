@@ -93,7 +93,7 @@ async function postTransaction(exchange: Exchange): Promise<Answer> {
   return jsonAnswer({ revision }, { succeeded, results: responses.map(resultOf) })
 }
 
-const PAGES_SAY_JSON = 'Web pages have to send a transaction as application/json.'
+const PAGES_SAY_JSON = 'Web pages must send a transaction as application/json.'
 
 const EXAMPLE = `{
   "if": [{ "key": "greeting", "exists": false }],

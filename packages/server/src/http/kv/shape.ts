@@ -22,7 +22,7 @@ const shape = <Value>(schema: JsonRecord, read: Shape<Value>['read']): Shape<Val
 })
 
 const wrong = (where: string, expected: string): MalformedError =>
-  new MalformedError(`${where} has to be ${expected}`)
+  new MalformedError(`${where} must be ${expected}`)
 
 /** A query has numbers as text, and so may JSON. */
 export const whole = (min: number, max: number): Shape<number> =>

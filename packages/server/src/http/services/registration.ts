@@ -34,11 +34,11 @@ const PATH = '/services/{service}/{id}'
 function keyOf({ path: { service = '', id = '' } }: Exchange): Uint8Array {
   if (!SERVICE_NAME.test(service))
     throw new MalformedError(
-      'the name of a service has to be 1 to 63 lowercase letters, digits and hyphens, like a DNS label',
+      'the name of a service must be 1 to 63 lowercase letters, digits and hyphens, like a DNS label',
     )
   if (!SERVICE_WORD.test(id))
     throw new MalformedError(
-      'the id of an instance has to be 1 to 63 letters, digits, dots, colons, hyphens and underscores',
+      'the id of an instance must be 1 to 63 letters, digits, dots, colons, hyphens and underscores',
     )
   return utf8(`${SERVICES}${service}/${id}`)
 }
@@ -52,7 +52,7 @@ function instanceIn(body: Buffer): ServiceInstance {
     ...(metadata !== undefined && { metadata }),
   }
   if (hostPortIn(instance.address) === null)
-    throw new MalformedError('address has to be a host and a port, such as 10.0.0.7:8080')
+    throw new MalformedError('address must be a host and a port, such as 10.0.0.7:8080')
   const wrong = instanceProblem(instance)
   if (wrong !== null) throw new MalformedError(wrong)
   if (encodeInstance(instance).length > LIMITS.serviceBytesMax)
@@ -192,7 +192,7 @@ async function renewInstance(exchange: Exchange): Promise<Answer> {
   const { calls, request } = exchange
   if (!mayBeMeant(request))
     return problem('unsupportedMediaType', {
-      detail: 'Web pages have to send a heartbeat as application/json.',
+      detail: 'Web pages must send a heartbeat as application/json.',
     })
   if (conditionOf(request.headers).kind !== 'none')
     throw new MalformedError('If-Match and If-None-Match cannot be used with a heartbeat')

@@ -14,7 +14,7 @@ interface Turn {
 
 const UNREAD = {
   code: STATUS.resourceExhausted.grpc,
-  details: 'the client does not read what it asks for',
+  details: 'the client is not reading its responses',
   outcome: 'applied',
 } as const
 
@@ -89,7 +89,7 @@ export class Answers {
       this.#endLarge({ number })
     } catch {
       // Clients take this for a server that was not available, and may ask again.
-      this.#endLarge({ number, code: STATUS.unavailable.grpc, details: 'a large answer was broken off' })
+      this.#endLarge({ number, code: STATUS.unavailable.grpc, details: 'a large response was interrupted' })
     } finally {
       range.close()
     }

@@ -49,7 +49,7 @@ class Pipe implements StreamIn<pb.PipeRequest> {
   #begin(call: pb.PipedCall): void {
     const { number } = call
     if (this.#waiting.get(number) !== undefined)
-      return this.#out.end(malformed(`two calls under way have the number ${number}`))
+      return this.#out.end(malformed(`two calls in progress have the id ${number}`))
     const name = NAMES.get(call.method)
     if (name === undefined) return this.#refuse(number, unknownMethod(call.method))
     if (this.#waiting.size + this.#answers.waiting >= this.#callsMax) return this.#refuse(number, TOO_MANY)
@@ -133,6 +133,6 @@ function sessionOf({
 
 const malformed = (detail: string): KvError => refuse('malformed', { detail }).error
 const unknownMethod = (method: number): KvError =>
-  refuse('unimplemented', { detail: `no call of a stream has the method ${method}` }).error
+  refuse('unimplemented', { detail: `this stream does not support the method ${method}` }).error
 const TOO_MANY = refuse('tooManyRequests').error
 const OVERDUE = refuse('deadlineExceeded', { outcome: 'unknown' }).error
