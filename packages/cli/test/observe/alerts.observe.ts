@@ -65,7 +65,7 @@ t.test('every panel of the dashboard shows something, and each trouble has its a
   await behind.healthy()
   await slow.stop('SIGKILL')
   const { annotations } = await prometheus.fires('KvorumMemberDown', slow)
-  t.match(annotations, { summary: /does not answer/, description: /Start the member again/ })
+  t.match(annotations, { summary: /is not responding/, description: /Start the member again/ })
 })
 
 t.test('a full quota', async t => {
