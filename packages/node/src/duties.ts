@@ -37,6 +37,7 @@ import { isWell, leaderNode, leads, metaOf, shouldNotLead } from './state/member
 import { hurryDuties, type Group, type NodeState, type Turn } from './state/state.js'
 import { keepLogBudget } from './store/logBudget.js'
 import { noticeUnfilled } from './store/repairs.js'
+import { forgetFormerLoans } from './transactions/borrowedLeases.js'
 import { driveOrphans } from './transactions/orphans.js'
 import { tendAlarms } from './upkeep/alarms.js'
 import { driveAutoCompaction } from './upkeep/autoCompaction.js'
@@ -118,6 +119,7 @@ export function doDuties(turn: Turn): void {
   expireStreams(turn)
   keepLogBudget(turn)
   keepCacheBudget(turn)
+  forgetFormerLoans(state)
   for (const { raft } of share) if (raft !== null) detachOldEntries(raft, turn.wall)
   notifyProgress(turn)
   revisitOverdue(turn)

@@ -147,3 +147,17 @@ void t.test('the first put of a lease survives the death of the leader', async t
   cluster.until(() => other.results.has(first))
   t.match(other.results.get(first), { ok: true })
 })
+
+void t.test('a leader forgets what it has borrowed for a shard that it no longer leads', async t => {
+  const { cluster, leader, other } = started()
+  const loans = (): string[] => [...leader.state.transactions.borrowedLeases.keys()]
+  reply(cluster.ask(other, put('x', '1', 7n)))
+  cluster.run(1_000)
+  t.same(loans(), ['2 7', '3 7'])
+  reshape(cluster, merge(2, 3), 2)
+  cluster.run(1_000)
+  t.same(loans(), ['2 7'], 'after a merge')
+  reply(cluster.ask(leader, { kind: 'moveLeader', group: groupId(2), to: other.id }))
+  cluster.run(1_000)
+  t.same(loans(), [], 'after a handover')
+})

@@ -29,4 +29,5 @@ export function leadershipLost(turn: Turn, group: Group): void {
   for (const { call } of group.lockWaits) if (!call.done) awaitLeader(turn, group, call)
   group.lockWaits = []
   group.orphans = createOrphans()
+  turn.state.transactions.hasFormerLoans = true
 }

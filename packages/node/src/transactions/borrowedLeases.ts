@@ -15,6 +15,7 @@ export type BorrowedLeases = Map<Loan, Borrowed>
 export const BORROWS_LEASES_FROM_LEVEL: Level = 10
 
 interface Borrowed {
+  readonly group: GroupId
   readonly term: Term
   /** All that the shard had then. The home may not know of keys that a merge has added since. */
   readonly range: KeyRange
@@ -44,7 +45,7 @@ export function noteEnd(
   const { borrowedLeases } = state.transactions
   const { range } = group.machine.shard!
   for (const lease of confirmedLeases(decodeWork(held.work), outcome.branches, range))
-    borrowedLeases.set(loanOf(group.id, lease), { term: group.ledTerm, range })
+    borrowedLeases.set(loanOf(group.id, lease), { group: group.id, term: group.ledTerm, range })
   forgetOldest(borrowedLeases)
 }
 
@@ -63,6 +64,14 @@ function confirmedLeases(work: TransactionWork, branches: readonly boolean[], ra
   return leavesOf(planBranches(work.op, branches)).flatMap(({ op }) =>
     op.kind === 'put' && op.lease !== NO_LEASE ? [op.lease] : [],
   )
+}
+
+/** Revocations go to the next leader, so nothing else would remove these. One pass serves all leaderships that have just ended. */
+export function forgetFormerLoans({ transactions, groups }: NodeState): void {
+  if (!transactions.hasFormerLoans) return
+  transactions.hasFormerLoans = false
+  for (const [loan, { group, term }] of transactions.borrowedLeases)
+    if (groups.get(group)?.ledTerm !== term) transactions.borrowedLeases.delete(loan)
 }
 
 /** Several at once, because a Map is slow to find its first entry after many deletions. */

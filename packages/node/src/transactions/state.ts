@@ -39,6 +39,8 @@ export interface TransactionDuty {
   /** Writes that wait until their shard has the session, by both. */
   readonly borrowing: Map<string, Call[]>
   readonly borrowedLeases: BorrowedLeases
+  /** Some of them may belong to a leadership that has ended. */
+  hasFormerLoans: boolean
   readonly leasedWrites: LeasedWrites
   /** Writes to which their session's home has no answer, with the shape that their shard had then; see homeAnswers.ts. */
   readonly newToHome: WeakMap<Call, string>
@@ -121,6 +123,7 @@ export const createTransactionDuty = (coordinator: Incarnation, first: number): 
   silent: new Map(),
   borrowing: new Map(),
   borrowedLeases: new Map(),
+  hasFormerLoans: false,
   leasedWrites: { seen: new Set(), waiting: new Map(), queued: new Queue(), waited: new WeakSet() },
   newToHome: new WeakMap(),
   awaitedLocks: new WeakMap(),
