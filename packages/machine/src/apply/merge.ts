@@ -21,8 +21,8 @@ import { addSession, keepReply, type Session } from '../state/sessions.js'
 import { finish, type Applied, type CommittedEntry } from './apply.js'
 
 /**
- * Merging by one entry of the left shard's log. Data rows name no shard, so they stay where they are. The group rows of the right
- * shard go in the same step of the overlay: a crash finds two shards, or one.
+ * A merge is one entry in the left shard's log. Data rows contain no shard id, so they stay where they are. The right
+ * shard's group rows are deleted in the same step of the overlay, so a restart finds either two shards or one.
  */
 type At = Omit<CommittedEntry, 'data'>
 
@@ -64,7 +64,11 @@ function purgeOfBoth(left: Machine, right: Machine): Purge {
   return { target, cursor: isDone ? EMPTY : historyStart(0), counted: historyStart(target + 1), freed: 0 }
 }
 
-/** A write that the right shard carried out may be sent again. */
+/**
+ * A write that the right shard applied may be retried, so its saved response is taken over. Responses that the left shard
+ * already has stay until the session's next write here, even if they are acknowledged, and count towards the shard's
+ * limit.
+ */
 function takeSession(entry: EntryWrites, { id, lease, acknowledgedBelow, replies }: Session): void {
   const { machine } = entry
   const { sessions } = machine
@@ -133,6 +137,6 @@ export function applyWiden(machine: Machine, overlay: Overlay, at: At, merged: K
   return finish(entry, at, { ...DONE, commit })
 }
 
-/** An entry that the owner refuses: it only moves the applied index. */
+/** An entry that the node has refused. It only advances the applied index. */
 export const applyRefused = (machine: Machine, overlay: Overlay, at: At, error: KvError): Applied =>
   finish(openEntry(machine, overlay), at, { error })

@@ -4,9 +4,8 @@ import { metaOf } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
 
 /**
- * Tells a node without an id who it is: the member that was added with its peer URLs. One whose seat is taken by a
- * directory is told that, not who it was: its old directory may have voted and acknowledged, the new one knows
- * nothing of it.
+ * Tells a node without an id who it is: the member that was added with its peer URLs. It is refused if another directory
+ * has taken that seat. The old directory may have voted and acknowledged entries, and the new one knows nothing of that.
  */
 export function joinAnswer(state: NodeState, request: JoinRequest): JoinAnswer {
   const { peerUrls, incarnation, adds } = request
@@ -61,8 +60,8 @@ function welcome(state: NodeState, meta: MetaState, seat: Seated, { level }: Joi
 }
 
 /**
- * Whether what this node knows is enough to answer: which directory a seat belongs to is decided once. Then nobody
- * else is needed, and one that is needed itself for a majority can come back.
+ * Whether this node can answer without asking a majority. It can if the seat is already bound to the asking directory,
+ * because that never changes. This lets a member come back when the majority depends on it.
  */
 export function isSettled(state: NodeState, request: JoinRequest): boolean {
   if (leavingMember(state, request) !== undefined) return true
@@ -77,7 +76,11 @@ export function isSettled(state: NodeState, request: JoinRequest): boolean {
 export const isUnknown = (state: NodeState, { peerUrls }: JoinRequest): boolean =>
   metaOf(state)?.nodes.some(node => node.peerUrls.some(url => peerUrls.includes(url))) === false
 
-/** Whether the node that asks could join, but has no seat that is free. */
+/**
+ * Whether the node that asks could join, but has no free seat. It is added only if this member has --auto-join too. That
+ * keeps unexpected members out of clusters that are managed by hand. It is not a security measure: anyone who can use the
+ * peer port could pose as a member.
+ */
 export function needsSeat(state: NodeState, request: JoinRequest): boolean {
   const meta = metaOf(state)
   return meta !== null && request.level >= meta.level && joinAnswer(state, request).kind === 'refused'

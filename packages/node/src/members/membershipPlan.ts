@@ -5,18 +5,21 @@ import { votersOf } from '../state/groupMachine.js'
 import { unevenVoter } from './voterZones.js'
 
 /**
- * The next step from a group's configuration to what the meta group's state wants: one joint change at a time,
- * found anew from both each time, so that it does not matter who was leader in between.
+ * The next step from a group's configuration to the one that the meta group wants, one joint change at a time. It is
+ * derived from those two alone, so it does not matter who led in between.
  *
  *     not there yet --> learner --> caught up --> voter (unless it is meant to be a learner)
- *     no member any more --> out, when `mayGo` says so
- *     a member whose replica is wanted elsewhere --> out together with the one that takes its place
+ *     no longer a member --> out, when `mayGo` says so
+ *     a member whose replica is wanted elsewhere --> out, in the same change that brings in its replacement
  *
- * Nothing begins before most voters of what comes out are there and caught up, as far as the leader (`self`) sees: the
- * joint configuration could not be left, and nothing else be decided, before they are.
+ * A group's initial state is not in its log, so a new replica has no state until it gets a snapshot. It counts as caught
+ * up only then. The log alone would let it vote, but a majority of such voters could lose the initial state.
  *
- * Of the meta group no more than META_VOTERS_MAX vote where shards are placed; the other members learn the map from
- * it as learners. Who votes is then spread over the zones, as the replicas of shards are.
+ * No change begins until the leader (`self`) sees a majority of the resulting voters present and caught up. Without them,
+ * the group could neither leave the joint configuration nor commit anything else.
+ *
+ * If shards are placed, the meta group has at most META_VOTERS_MAX voters, spread over the zones like the replicas of
+ * shards. The other members are learners.
  */
 export function nextChange(
   config: GroupConfig,
@@ -48,7 +51,7 @@ export function nextChange(
   )
   const moved = present.filter(id => members.has(id) && !seats.has(id) && mayGo(id))
   const leaving = arriving.length === 0 ? [...gone, ...moved] : gone
-  // A leader that goes itself goes last: what it can still do for the others it does first.
+  // A leader that is leaving removes itself last, after the changes for the others.
   const remove = leaving.length > 1 || promote.length > 0 ? leaving.filter(id => id !== self) : leaving
   const isReady = (id: ReplicaId): boolean => id === self || isCaughtUp(id)
   const voters = [...config.voters.filter(id => !remove.includes(id) && !demote.includes(id)), ...promote]
@@ -87,8 +90,8 @@ export function foundingMeta(replicas: GroupConfig['replicas'], placed: boolean)
 }
 
 /**
- * Whether the group is as the meta group's state wants it: the wanted replicas vote, and nobody else is there. One that is
- * dead cannot catch up, so it need not vote yet: who waited for it would count others as moving that have long moved.
+ * Whether the group has the wanted replicas as voters, and no others. A dead one cannot catch up, so it need not vote yet.
+ * Waiting for it would make replicas count as moving long after they have moved.
  */
 export function isAsWanted(
   { outgoing, voters, learners }: GroupConfig,

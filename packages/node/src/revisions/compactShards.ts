@@ -19,13 +19,14 @@ import type { Group, NodeState, Turn } from '../state/state.js'
 import { after } from '../transactions/later.js'
 
 /**
- * A compaction of several shards is one revision of the cluster: the meta group's log has it first, and then each
- * shard's, when nothing at or below it can come there any more.
+ * A compaction of several shards applies to one revision of the whole cluster. It goes into the meta group's log first,
+ * and into each shard's once the shard is resolved up to that revision. Otherwise a late write at or below it would be
+ * kept by some replicas and not by others.
  *
  *     current() --> not above it --> meta group's log --> every shard: resolve, compact --> answer
  *
- * Whoever leads a shard that is behind the meta group does its part as a duty, so that a compaction that was begun
- * comes to its end without the node that began it.
+ * The leader of a shard that is behind the meta group catches up in the background, so a compaction finishes even without
+ * the node that began it.
  */
 type CompactRequest = Extract<ClientRequest, { kind: 'compact' }>
 
@@ -43,7 +44,7 @@ export function compactShards(turn: Turn, call: Call, request: CompactRequest): 
   })
 }
 
-/** Also from when there was one shard, and its log alone knew. */
+/** Includes compactions from when there was one shard, which only that shard's log recorded. */
 const compactedHere = ({ state }: Turn): Revision =>
   Math.max(0, ...[...state.groups.values()].map(({ machine }) => machine.shard?.compactRevision ?? 0))
 
@@ -74,10 +75,10 @@ function decide(
   })
 }
 
-/** Until the map here may be as new as the shard that said it was cut. */
+/** Time for the local map to catch up with a shard that has reported a split. */
 const RETRY_MS = 10
 
-/** Whoever has the keys by now. A shard that was cut since the map here was made refuses, and its halves are asked. */
+/** Compacts the shards that now have these keys. One that was split since the local map refuses, and its halves are asked. */
 function compactRange(
   turn: Turn,
   call: Call,

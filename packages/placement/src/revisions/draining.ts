@@ -11,8 +11,8 @@ export interface Drained {
 }
 
 /**
- * A linearizable read of this shard alone that does not ask the oracle. `seen` is the highest revision that the
- * reader's node had seen when the read arrived.
+ * A drain read is a linearizable read of this shard alone that does not ask the oracle. The exhaustive model covers it,
+ * but the node does not use it. `seen` is the highest revision that the reader's node had seen when the read arrived.
  */
 export const askDrain = (
   leader: LeaderRevisions,
@@ -23,14 +23,15 @@ export const askDrain = (
 })
 
 /**
- * Serves the drain reads that can be served. ReadIndex alone is not enough: a write of this shard may have a revision
- * already, below one that another shard has acknowledged, and not be applied; the read would miss it, and whoever saw
- * the other shard's write would see the order turned round. So it waits until every write whose revision was asked for
- * before the read is applied, and until no transaction holds a lock in its way: one may be decided in its primary, and
- * seen there. Here the wait for unanswered asks is needed for safety: no floor is known that would refuse them.
+ * Serves the drain reads that are ready. ReadIndex alone is not enough: a write to this shard may be unapplied, and yet
+ * have a revision below one that another shard has acknowledged. The read would miss it, and a client that saw the other
+ * shard's write would see the two out of order. So the read waits until every write whose revision was requested before it
+ * is applied. It also waits for locks on its keys, because their transaction may already be decided and visible in its
+ * primary. Unlike for a promise, waiting for unanswered requests is needed for safety: no known floor would refuse their
+ * revisions.
  *
- * The header is the highest revision applied here or seen by the reader's node, whichever is greater. The floor goes up
- * to it, so that no write can come at or below what the reader was told.
+ * The header is the highest revision applied here or seen by the reader's node. The floor is raised to it, so that no
+ * write can come at or below what the reader was told.
  */
 export function settleDrains(
   leader: LeaderRevisions,
