@@ -3,11 +3,12 @@ import type { Progress } from './progress.js'
 import type { Raft } from './raft.js'
 
 /**
- * When a leader tells followers that what they hold is committed. Where one change follows the other, the next one brings the
- * news: that is a message, an answer and a turn less for each follower and each change.
+ * When a leader tells followers about a new commit index. Under load it waits for the next append to carry the news, which
+ * saves a message, a response and a turn for each follower and each change. If none comes in time, it sends a separate
+ * message, which is not acknowledged. It does not wait if the group was idle, or if a client is waiting at that follower.
  */
 
-/** Of a heartbeat's time: readers and watchers at followers see a change no later than that. */
+/** The longest wait, as a share of the heartbeat interval. It bounds the extra delay for readers and watchers at followers. */
 const PATIENCE_SHARE = 1 / 32
 
 /** The commit index has moved. */
@@ -19,7 +20,7 @@ export function planNews(raft: Raft): void {
   raft.committedAt = now
 }
 
-/** Somebody at this follower waits for them. True: they were still to be sent. */
+/** A client at this follower is waiting for the commit index. Returns true if it was being held back. */
 export function hurryNews(raft: Raft, to: ReplicaId): boolean {
   const progress = raft.progress.get(to)
   if (raft.newsDue === 0 || progress === undefined || !lacksNews(raft, progress)) return false
@@ -28,7 +29,7 @@ export function hurryNews(raft: Raft, to: ReplicaId): boolean {
   return true
 }
 
-/** They have waited long enough for something to travel with. */
+/** Stops waiting for an append once the time is up. */
 export function releaseNews(raft: Raft): void {
   if (raft.newsDue === 0 || raft.newsDue > raft.now) return
   raft.newsDue = 0
@@ -38,7 +39,7 @@ export function releaseNews(raft: Raft): void {
 export const isNewsDue = (raft: Raft, progress: Progress): boolean =>
   raft.newsDue === 0 && lacksNews(raft, progress)
 
-/** Infinity: nobody waits for any. */
+/** When the wait ends. Infinity: nothing is being held back. */
 export function nextNews(raft: Raft): Millis {
   if (raft.newsDue === 0) return Infinity
   for (const progress of raft.progress.values()) if (lacksNews(raft, progress)) return raft.newsDue
