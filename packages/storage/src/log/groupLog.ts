@@ -8,8 +8,9 @@ import type { Row, Rows } from './rows.js'
  *
  *     base.index < first live entry ... last
  *
- * The doubts are what recovery could not read. Each ends when a later record says anew what was lost; those
- * that are left at the end of the log make the group corrupt.
+ * A doubt stands for something that recovery could not read. It ends when later records supersede what was lost: a new hard
+ * state, a base past the lost entries, or new entries for the same indexes together with a base or moved entries below them.
+ * A doubt that remains at the end of the log makes the group corrupt.
  */
 export interface GroupLog {
   readonly group: GroupId
@@ -24,11 +25,11 @@ export interface GroupLog {
   readonly rows: Rows
   hardStateDoubt: boolean
   baseDoubt: boolean
-  /** Entries may have been appended or cut off that nobody has seen. */
+  /** An unreadable record may have appended or truncated entries. */
   tailDoubt: boolean
-  /** Entries that were written again elsewhere cannot be read there: all is well while they are also where they were. */
+  /** A record of moved entries is unreadable. That is harmless as long as the originals still exist. */
   moveLost: boolean
-  /** Why nothing may be believed of this group; null when all is well. */
+  /** Why this group's log cannot be trusted; null if it is intact. */
   corrupt: string | null
 }
 
@@ -39,7 +40,7 @@ export interface TermRun {
 
 const NO_HARD_STATE: HardState = { term: 0, vote: NO_REPLICA, commit: 0 }
 
-/** A group not seen before. Its first records say base and hard state; until then they are in doubt. */
+/** A group not seen before. Its base and hard state are in doubt until its first records give them. */
 export const createGroupLog = (group: GroupId): GroupLog => ({
   group,
   hardState: NO_HARD_STATE,
@@ -72,8 +73,8 @@ export function moveRun(log: GroupLog, row: Row, time: Millis): void {
 }
 
 /**
- * Of a corrupt group: runs of equal terms over the newest entries that are whole without a gap, where its vote and its term
- * are whole, too. Empty: more is lost than what lies before some entry.
+ * For a corrupt group whose vote and term are intact: the term runs of its newest intact entries, back to the last gap.
+ * Empty: the loss is not limited to older entries.
  */
 export function soundRunsOf(log: GroupLog): TermRun[] {
   const { rows } = log
@@ -85,8 +86,8 @@ export function soundRunsOf(log: GroupLog): TermRun[] {
 }
 
 /**
- * Whoever has applied everything up to this base misses nothing of what was lost. The log has to have the entry at the base
- * itself: where that is of another term, what follows it belongs to another history.
+ * Whether a replica that has applied everything up to this base needs nothing that was lost. The log must hold the entry at
+ * the base itself: if that has another term, the entries after it belong to another history.
  */
 export const mends = (log: GroupLog, base: LogBase): boolean =>
   base.index <= log.last && soundRunsOf(log).findLast(({ first }) => first <= base.index)?.term === base.term
@@ -117,14 +118,14 @@ export function setHardState(log: GroupLog, hardState: HardState, segment: numbe
   log.hardStateDoubt = false
 }
 
-/** A lost record may have replaced any entry: those known so far are as good as gone. */
+/** A lost record may have replaced any entry, so those known so far cannot be trusted. */
 export function doubtEntries(log: GroupLog): void {
   log.rows.head = log.rows.tail = 0
   log.last = log.base.index
   log.tailDoubt = true
 }
 
-/** The segments are gone that moved entries came from. A gap before known entries shows by itself, one at the end does not. */
+/** The segments that moved entries came from are gone. A gap before known entries is noticed anyway, but one at the end is not. */
 export function originalsGone(log: GroupLog): void {
   if (log.moveLost) log.tailDoubt = true
 }
@@ -135,7 +136,7 @@ export function doubtGroup(log: GroupLog): void {
   log.baseDoubt = true
 }
 
-/** What is not known of this group at the end of the log, in words; null when nothing is missing. */
+/** Describes what this group lacks at the end of the log; null when nothing is missing. */
 export function missingIn(log: GroupLog): string | null {
   if (log.hardStateDoubt) return 'its vote and term may be lost'
   if (log.baseDoubt) return 'the start of its log is lost'
@@ -174,7 +175,7 @@ function runsFrom(log: GroupLog, row: number): TermRun[] {
 export function oldestSegment(log: GroupLog): number | null {
   let oldest: number | null = null
   for (let at = log.rows.head; at < log.rows.tail; at++) {
-    // Of a record whose entries were moved, what lies at or below the base may be left: it pins nothing.
+    // After a move, the part of a record at or below the base may remain. It pins no segment.
     if (log.rows.last[at]! <= log.base.index) continue
     const segment = log.rows.segment[at]!
     if (oldest === null || segment < oldest) oldest = segment

@@ -2,10 +2,11 @@ import type { DiskOp } from '../disk.js'
 import type { LogState } from './state.js'
 
 /**
- * A write that makes a file longer has to sync the file's length as well, which is one more trip to the disk. So in a run of
- * small batches one of them is followed by zeros, and the next ones overwrite these.
+ * A write that grows a file has to sync the file's length as well, which is one more trip to the disk. So after a run of
+ * small batches the log writes zeros ahead, and later batches overwrite them.
  *
- * Only the newest segment may end in zeros: in any other they would mean lost records.
+ * Only the newest segment may end in zeros: in any other they would mean lost records. Padding is truncated when the log
+ * goes idle, before a new segment is created, and at startup. Releases without padding take it for an incomplete last batch.
  */
 export interface Padding {
   readonly file: string
