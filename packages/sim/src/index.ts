@@ -1,5 +1,5 @@
 /**
- * The simulator: everything a run needs to be drawn from one seed, and everything that judges it.
+ * The simulator: it derives a whole run from one seed, and checks it.
  *
  *     seed -> Random -> drawSwarm -> options of the run
  *                  \
@@ -8,6 +8,24 @@
  *                  Observation -> InvariantSet, WatchValidator, LeaseIntervals    at every event
  *                  Recorder -> History -> checkRevisionOrder, checkLinearizable,
  *                                         checkListAppend, checkBank              at the end
+ *
+ * Each folder uses only those listed before it:
+ *
+ *     determinism    random numbers, virtual time, the trace hash
+ *     network        links and their failures
+ *     check          history checkers for linearizability, transactions and bank totals
+ *     invariants     what must always hold
+ *     model          the exhaustive model
+ *     node           one machine's disks, process and connections
+ *     plan           profiles, and the choices drawn from a seed
+ *     truths         a reference implementation
+ *     cluster        all members of a run
+ *     workloads      clients
+ *     demands        what must happen by a deadline
+ *     operators      faults, repairs, and changes to members, shards and releases
+ *     shrink         the shrinker and its scenario files
+ *     mutants        deliberate bugs
+ *     regressSeeds   runs that once found a bug
  */
 export * from './determinism/clock.js'
 export * from './determinism/random.js'
