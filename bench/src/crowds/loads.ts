@@ -22,7 +22,7 @@ const LISTS_IN_FLIGHT = 64
 /** As in gRPC's libraries. */
 const CONNECT_MS = 20_000
 
-/** To a member that is busy with lists. */
+/** Each client connects to a member that is busy with lists. */
 const connections: Load = async ({ cluster, connection }) => {
   const busy = connection(0)
   await fill(busy, { prefix: 'list/', keys: 200, valueBytes: 100 })
@@ -36,6 +36,7 @@ const connections: Load = async ({ cluster, connection }) => {
   }
 }
 
+/** All clients log in as the same user. */
 const logins: Load = async ({ client, connection }) => {
   const { users } = client(0)
   await users.add('root', { password: PASSWORD })
@@ -44,6 +45,7 @@ const logins: Load = async ({ client, connection }) => {
   return at => connection(at).call(METHOD.authenticate, loginRequest('root', PASSWORD), PATIENCE_MS)
 }
 
+/** Each client takes and releases the same lock, through the server's Lock service. */
 const lockService: Load = async ({ connection, size }) => {
   const grants = await Promise.all(
     each(size, at => connection(at).call(METHOD.leaseGrant, grantRequest(600))),
@@ -57,9 +59,11 @@ const lockService: Load = async ({ connection, size }) => {
 
 const patiently = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(PATIENCE_MS) })
 
+/** The same with the client library's lock. */
 const lockRecipe: Load = ({ client }) =>
   Promise.resolve(async at => (await client(at).lock('lock', patiently())).release())
 
+/** Each client takes and releases one of 20 places. */
 const semaphore: Load = ({ client }) =>
   Promise.resolve(async at => (await client(at).semaphore('semaphore', 20, patiently())).release())
 
@@ -78,21 +82,24 @@ async function finishJobs(queue: Queue): Promise<void> {
   for (let job = 0; job < JOBS_EACH; job++) await (await queue.take(options)).done()
 }
 
+/** Each client takes `JOBS_EACH` jobs from a queue that was filled beforehand. */
 const fullQueue: Load = async crowd => {
   await addJobs(crowd)
   return at => work(crowd, at)
 }
 
-/** The workers of one process. */
+/** The same, but all use one queue object, like the workers of one process. */
 const sharedQueue: Load = async crowd => {
   await addJobs(crowd)
   const queue = crowd.client(0).queue('queue')
   return () => finishJobs(queue)
 }
 
+/** The jobs are added while the clients take them. */
 const fillingQueue: Load = crowd =>
   Promise.resolve(at => Promise.all([work(crowd, at), at === 0 ? addJobs(crowd) : undefined]))
 
+/** Each client increments the same key once. */
 const counter: Load = ({ client }) =>
   Promise.resolve(at =>
     client(at).transact(async tx => {
@@ -100,6 +107,7 @@ const counter: Load = ({ client }) =>
     }, patiently()),
   )
 
+/** "Go mutex" makes the requests of the Mutex in etcd's Go client, and "mutex joins" only the first of them. */
 export const LOADS: readonly (readonly [name: string, size: number, load: Load])[] = [
   ['connections', 3_000, connections],
   ['logins', 1_000, logins],
