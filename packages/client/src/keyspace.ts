@@ -85,7 +85,8 @@ export class Keyspace {
   /**
    * Returns a keyspace whose puts, deletes and transactions are applied only while `lock` is held. The servers check
    * the lock atomically with each write; if it is no longer held, the write rejects with ERR_KV_LOCK_LOST. The lock
-   * must have been acquired through this keyspace, not through one of its namespaces.
+   * must have been acquired through this keyspace, not through one of its namespaces. To write to a namespace, call
+   * `namespace` on the result.
    */
   fenced(lock: Fence): Keyspace {
     return new Keyspace(fencedBy(this.#channel, lock), this.#keepAlive)
@@ -247,7 +248,7 @@ export class Keyspace {
 
   /**
    * Yields the current leader's entry, and again whenever the leader or its value changes. Changes in quick succession
-   * may be skipped.
+   * may be skipped. Handles outages as `view` does.
    */
   leaders(name: Bytes, options: ViewOptions = {}): AsyncGenerator<Entry, void, undefined> {
     return untilClosed(this.#channel.closing, leadersOf(this, name, options))
@@ -274,7 +275,8 @@ export class Keyspace {
   /**
    * Runs `work` as an optimistic transaction and resolves with its result. If a key that it read changes before its
    * writes are committed, `work` runs again, so it should have no side effects. If it throws, nothing is written.
-   * `timeoutMs` applies to each request; use `signal` to limit the total time.
+   * `timeoutMs` applies to each request; use `signal` to limit the total time. Calls on the same client or namespace
+   * object that read and change the same key retry one after the other.
    */
   transact<Result>(work: (tx: Transaction) => Promise<Result>, options: CallOptions = {}): Promise<Result> {
     return transact(this, (this.#retryLines ??= new RetryLines()), work, options)
@@ -282,7 +284,7 @@ export class Keyspace {
 
   /**
    * Yields all selected entries in key order, and the full updated list after every change. Recovers from lost
-   * connections and from compaction.
+   * connections and from compaction. The first read can fail like any call; after that, the view outlasts any outage.
    */
   view(keys: Keys, options: ViewOptions = {}): AsyncGenerator<readonly Entry[], void, undefined> {
     return untilClosed(this.#channel.closing, viewOf(this, keys, options))
@@ -296,7 +298,10 @@ export class Keyspace {
     return register(this, service, instance, { ...options, isPart: this.#channel.isPart === true })
   }
 
-  /** Yields the healthy instances of a service, and the full updated list after every change. */
+  /**
+   * Yields the healthy instances of a service, and the full updated list after every change. Handles outages as `view`
+   * does.
+   */
   instances(service: Bytes, options: ViewOptions = {}): AsyncGenerator<readonly Instance[], void, undefined> {
     return untilClosed(this.#channel.closing, instancesOf(this, service, options))
   }

@@ -12,7 +12,11 @@ export interface LeaseEvents {
   lost: [error: KvorumError]
 }
 
-/** A lease that is kept alive in the background until it is revoked, lost, or the client is closed. */
+/**
+ * A lease that is kept alive in the background until it is revoked, lost, or the client is closed. A client renews up to
+ * 10,000 leases. Renewals that pile up in a busy program go to kvorum in one call. etcd lacks that call, so such a
+ * program needs longer TTLs there.
+ */
 export class Lease extends EventEmitter<LeaseEvents> {
   readonly id: bigint
   /** The granted time to live in seconds. The server may grant more than was requested. */

@@ -51,11 +51,12 @@ export interface ConnectOptions {
    * without applying them twice.
    *
    * - Default: use a session if the servers grant one, and otherwise send the write without.
-   * - `true`: reject the write if the servers refuse a session.
-   * - `false`: never use a session.
+   * - `true`: reject the write, with the outcome `notApplied`, if the servers refuse a session.
+   * - `false`: never use a session. This saves the servers up to a seventh of the work per write, and more without
+   *   `pipelining`.
    *
-   * etcd has no sessions, so writes to it are always sent without one. A write without a session is not retried if it
-   * may have been applied.
+   * etcd has no sessions, so writes to it are always sent without one, and the client asks for one again once a minute.
+   * A write without a session is not retried if it may have been applied.
    */
   readonly exactlyOnce?: boolean
   /** A user name and password, or a token, for a cluster with authentication enabled. */
@@ -74,7 +75,10 @@ export interface ConnectOptions {
   readonly tracer?: Tracer
   /** Closes the client when aborted, even while it is connecting. */
   readonly signal?: AbortSignal
-  /** Timeout for a call, including retries, in milliseconds. Each call can override it. Default: 10000. */
+  /**
+   * Timeout for a call, including connecting, signing in and retries, in milliseconds. Each call can override it.
+   * Default: 10000. Requests of 8 KiB or more go to a server 16 MiB at a time, and their wait counts too.
+   */
   readonly timeoutMs?: number
   /**
    * Timeout for a single attempt of a read or of an exactly-once write, in milliseconds. When it expires, the call is
@@ -89,12 +93,16 @@ export interface ConnectOptions {
   readonly inFlightMax?: number
   /**
    * Send concurrent calls over one shared stream per kvorum server, which reduces overhead on both sides, and let
-   * watches share streams if there are many. Default: true. It is off if `channelOptions` limits messages to less than 1 MiB.
+   * watches share streams if there are many. A burst of calls waits up to 250 ms for the stream to open. Default: true.
+   * It is off if `channelOptions` limits messages to less than 1 MiB. Every call and watch then has its own stream.
    */
   readonly pipelining?: boolean
   /** Replaces the source of time and randomness, for tests. Default: `systemClock`. */
   readonly clock?: Clock
-  /** Options for the gRPC library. They override those that the client sets. */
+  /**
+   * Options for the gRPC library. They override those that the client sets. A response larger than
+   * `grpc.max_receive_message_length` rejects with ERR_KV_RESPONSE_TOO_LARGE; a write then has the outcome `applied`.
+   */
   readonly channelOptions?: ChannelOptions
 }
 
@@ -180,7 +188,7 @@ function checkAuth(auth: AuthOptions): void {
     if (typeof given !== 'string') throw invalid(`auth.${name} must be text, not ${shown(given)}`)
 }
 
-/** Of one call; what has run out already fails as such. */
+/** The timeout of one call. Zero or less is valid: the call then times out. */
 export function timeoutOf(settings: Settings, { timeoutMs }: CallOptions): number {
   if (timeoutMs === undefined) return settings.timeoutMs
   if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) return timeoutMs

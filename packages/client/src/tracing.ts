@@ -3,14 +3,14 @@ import { isError } from '@kvorum/model'
 import type { Target } from './endpoint.js'
 import { KvorumError } from './error.js'
 
-/** The tracing interface that the client uses. Compatible with tracers from @opentelemetry/api. */
+/** The tracing interface that the client uses. Compatible with tracers from `@opentelemetry/api`. */
 export interface Tracer {
   /** Starts a span as a child of the currently active span. */
   startSpan(name: string, options: SpanOptions): Span
 }
 
 export interface SpanOptions {
-  /** `SpanKind.CLIENT` in @opentelemetry/api. */
+  /** `SpanKind.CLIENT` in `@opentelemetry/api`. */
   readonly kind: 2
   readonly attributes: Record<string, string | number>
 }
@@ -18,7 +18,7 @@ export interface SpanOptions {
 export interface Span {
   spanContext(): SpanContext
   setAttributes(attributes: Record<string, string | number>): unknown
-  /** Code 2 is `SpanStatusCode.ERROR` in @opentelemetry/api. */
+  /** Code 2 is `SpanStatusCode.ERROR` in `@opentelemetry/api`. */
   setStatus(status: { code: 2; message: string }): unknown
   end(): void
 }
@@ -30,7 +30,7 @@ export interface SpanContext {
   readonly traceState?: { serialize(): string } | undefined
 }
 
-/** One call, by the conventions for spans of remote procedures. */
+/** The span of one call, following OpenTelemetry's conventions for RPCs. */
 export class CallSpan {
   readonly #span: Span
 
@@ -43,7 +43,7 @@ export class CallSpan {
     })
   }
 
-  /** What a server needs to take part in the trace, as in W3C Trace Context; nothing where there is none. */
+  /** The W3C Trace Context headers that let a server join the trace; empty if there is no trace. */
   get headers(): Readonly<Record<string, string>> {
     const { traceId, spanId, traceFlags, traceState } = this.#span.spanContext()
     if (/^0*$/.test(traceId)) return {}
@@ -52,7 +52,7 @@ export class CallSpan {
     return tracestate === '' ? { traceparent } : { traceparent, tracestate }
   }
 
-  /** `error`: null where it has succeeded. */
+  /** `error` is null if the call succeeded. */
   end(target: Target | null, error: unknown): void {
     const span = this.#span
     if (target !== null) span.setAttributes(placeOf(target))

@@ -59,6 +59,13 @@ const QUEUE_DEFAULT = 64
  * Iteration ends when the watcher or the client is closed. It rejects if the signal is aborted or the watch fails, for
  * example with ERR_KV_COMPACTED if the history it needs has been compacted, or the cluster has gone back to an earlier
  * revision.
+ *
+ * If its server hangs or that server's machine fails, the watch moves on within 15 seconds. With kvorum it moves sooner
+ * if other calls of the client notice the failure.
+ *
+ * A watch on keys that rarely change resumes from its last progress notification. The client asks kvorum for one every
+ * 20 seconds; etcd sends one every ten minutes by default, so it must retain history for longer than that. etcd 3.4
+ * accepts a watch that starts exactly at the compacted revision, but leaves out the deletes of that revision.
  */
 export class Watcher implements AsyncIterable<WatchEvent> {
   /**
@@ -73,7 +80,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   readonly #stop = new AbortController()
   readonly #done: Promise<void>
   #stream: WatchStream | null = null
-  /** Revision to go on with; 0 until the server has named one. */
+  /** The revision to resume from; 0 until the server has reported one. */
   #next: number
   /** The highest revision before `#next` that the cluster is known to have had. */
   #reached: number
@@ -107,7 +114,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       this.#tellStarted = resolve
       this.#tellRefused = reject
     })
-    // Waiting for it is the caller's choice.
+    // The caller does not have to await it.
     this.started.catch(() => undefined)
     this.#done = this.#run(options.signal)
   }
@@ -159,7 +166,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     const { closing } = this.#channel
     let ended: { readonly cause: unknown } | null = closing.aborted ? { cause: closing.reason } : null
     const abort = (): void => {
-      // Whoever closes the client ends its watches: a loop that nobody awaits must not fail for that.
+      // Closing the client ends its watches. That must not make a loop fail, because nobody may be awaiting it.
       if (signal?.aborted === true && !closing.aborted) ended ??= { cause: signal.reason }
       this.#stop.abort()
       this.#stream?.cancel()
@@ -182,7 +189,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     this.#queue.end(ended ?? undefined)
   }
 
-  /** One connection from its beginning to its end. Returns where another may follow, and throws otherwise. */
+  /** Runs the watch on one connection. Returns if it can continue on another one, and throws otherwise. */
   async #connection(): Promise<void> {
     const { settings } = this.#channel
     const stop = this.#stop.signal
@@ -197,7 +204,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
         stream.write({ create_request: { ...this.#create, start_revision: this.#next - this.#overlap } })
         keepAskingForProgress(stream, settings.clock, () => stream.write({ progress_request: {} }))
         for await (const response of stream as AsyncIterable<pb.WatchResponse>) {
-          // A server that was started again knows no token of before.
+          // A server that has restarted may not know the token.
           if (response.canceled && renewed(response.cancel_reason)) throw tokenRefused(response.cancel_reason)
           if (this.#mayMissDelete(response)) {
             this.#overlap = 1
@@ -249,7 +256,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       return
     }
     for (const batch of batchesOf(response.events)) {
-      // Told already, on a connection before this one.
+      // Already delivered on an earlier connection.
       if (batch.revision < this.#next) continue
       this.#passed(batch.revision)
       await this.#queue.push(batch)
@@ -313,7 +320,7 @@ function cancelError(response: pb.WatchResponse): KvorumError {
   return new KvorumError(code, text, { retryable: reason === NO_DATA })
 }
 
-/** What a member says that cannot serve the shards of a watch at the moment. Another one can, or it can later. */
+/** The message of a member that cannot serve a watch's shards right now. Another member, or a later attempt, can. */
 const NO_DATA = 'etcdserver: no leader'
 
 const tokenRefused = (reason: string): KvorumError =>

@@ -31,7 +31,10 @@ export interface Simulation {
   readonly faults: Faults
   /** Returns a random number in [0, 1), derived from the seed. Use it instead of `Math.random`. */
   readonly random: () => number
-  /** Creates another client, to act as a separate process. All clients are closed when the test ends. */
+  /**
+   * Creates another client, to act as a separate process. Closing it simulates a crash of that process: its leases remain
+   * until they expire. All clients are closed when the test ends.
+   */
   readonly connect: (
     options?: Omit<ConnectOptions, 'endpoints' | 'clock' | 'tls' | 'channelOptions'>,
   ) => KvorumClient

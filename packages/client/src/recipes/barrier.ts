@@ -26,7 +26,7 @@ export class Barrier {
     return lockAt(await takePlace(this.#db, this.#folder, value, options))
   }
 
-  /** Resolves once no client holds the barrier. */
+  /** Resolves once no client holds the barrier. Its first read can fail like any call; after that, it outlasts any outage. */
   async passed(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     checkNames('wait', options)
     const prefix = this.#folder

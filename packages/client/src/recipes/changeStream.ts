@@ -32,7 +32,8 @@ export interface ChangeStreamOptions {
 /**
  * A watch that saves its position in the store. After the program or a server restarts, it resumes after the last batch
  * that was marked `done`. Every change is delivered at least once and in order. One process reads at a time; the others
- * wait to take over.
+ * wait to take over. After an outage longer than its `ttl`, the iterator rejects with ERR_KV_LEASE_LOST; iterate again
+ * to resume.
  *
  *     <name>/consumer/<lease>   the lock held by the current reader
  *     <name>/position           the revision up to which all changes are done
@@ -124,7 +125,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     }
   }
 
-  /** All keys as they stand. Only the last batch counts as done: a reader that stops before it gets them all again. */
+  /** Lists the current keys. Only the last batch counts as done: a reader that stops earlier gets them all again. */
   async *#existing(reading: Reading): AsyncGenerator<ChangeBatch, number, undefined> {
     const call = { signal: reading.signal, ...UNTIL_ANSWERED }
     const { revision } = await this.#db.range(this.#position, call)
@@ -151,9 +152,9 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
       ...(only === undefined ? {} : { only }),
     }
     for await (const { revision, events } of this.#db.watch(this.#keys, options).batches()) {
-      // A stream of all keys would never end with what it writes itself.
+      // Otherwise a stream of all keys would keep delivering its own writes.
       const others = events.filter(({ entry }) => !this.#isOwn(entry))
-      // While other keys change and are compacted, the position of a quiet stream goes on, too.
+      // The position of a quiet stream must advance too, because other keys change and the history is compacted.
       const isQuiet = events.length === 0 && reading.done >= reading.handedOut
       if (isQuiet && revision !== reading.savedAt) await this.#done(reading, revision)
       if (others.length > 0) yield this.#batch(reading, { revision, events: others }, 'changes')
@@ -196,7 +197,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   }
 }
 
-/** One reader's way through the stream. */
+/** One reader's progress through the stream. */
 interface Reading {
   readonly lock: Lock
   readonly signal: AbortSignal

@@ -23,9 +23,9 @@ export interface QueueOptions {
 }
 
 const TTL_DEFAULT = 10
-/** Of a bid while there are no rivals. */
+/** The number of candidates in a bid while there are no rivals. */
 const CANDIDATES_MIN = 2
-/** Takes that one search serves. */
+/** The maximum number of `take` calls that share one search. */
 const TAKES_MAX = 128
 
 interface Wait {
@@ -44,6 +44,11 @@ interface Found {
  * marked `done`. If its worker releases it or crashes, another worker can take it, so each job is processed at least
  * once.
  *
+ * Keep the queue object, and let the workers of a process share it. To find the oldest job, the server sorts them all,
+ * so the object remembers the first thousand of a long queue. Its concurrent `take` calls share a search, and claim
+ * different jobs. Separate objects compete, and one that keeps losing pauses for up to two seconds, even if a job is
+ * free. The servers' `--max-txn-ops` must be at least 32.
+ *
  *     <name>/jobs/<id>     the job
  *     <name>/taken/<id>    exists while a worker holds the job; attached to the worker's lease
  */
@@ -61,7 +66,7 @@ export class Queue {
   #claimed: Promise<void> = Promise.resolve()
   /** How many candidates a bid has. */
   #width = CANDIDATES_MIN
-  /** Of all that was taken here. */
+  /** Shared by all jobs that were taken through this object. */
   readonly #lease: SharedLease
 
   /** @internal */
@@ -136,7 +141,7 @@ export class Queue {
     }
   }
 
-  /** Until a job is added or given back. */
+  /** Waits until a job is added or released. */
   #untilOffered(from: number, signal: AbortSignal | undefined): Promise<boolean> {
     const isOfJob = ({ entry }: WatchEvent): boolean =>
       equalBytes(entry.key.subarray(0, this.#jobs.length), this.#jobs)
@@ -160,7 +165,7 @@ export class Queue {
     return this.close()
   }
 
-  /** Null: others were quicker. */
+  /** Resolves with null if other workers were quicker. */
   #claimNext(wait: Wait): Promise<Job | null> {
     const { jobs } = this.#found
     const use = this.#lease.use()

@@ -65,7 +65,8 @@ const PAUSES = { attemptsMax: Infinity, initialMs: 100, maxMs: 2_000 }
 /**
  * The registration of a service instance. It lasts while this process is running and connected. If its lease is lost in
  * an outage, the instance is registered again automatically. Keys and values follow etcd's naming package, so Go gRPC
- * clients can discover it too.
+ * clients can discover it too. If someone deletes the instance, it does not come back until the next `update`, or until
+ * the lease is lost.
  */
 export class Registration {
   readonly #db: Keyspace
