@@ -17,11 +17,11 @@ import { ALL_COLUMNS, FEW_COLUMNS, statusFields, statusRow } from './status.js'
 
 const FORMATS: readonly Format[] = ['simple', 'json', 'fields', 'table']
 
-/** What one endpoint said, in every form of output. */
+/** One endpoint's response, in every output format. */
 interface Shown {
   readonly simple: string
   readonly json: string
-  /** Beneath the titles of the table. */
+  /** Its row in the table. */
   readonly row: readonly string[]
   fields(out: Printer): void
 }
@@ -36,7 +36,7 @@ function print(out: Printer, titles: readonly string[], answers: readonly Shown[
   }
 }
 
-/** Says who did not answer; what the others said. */
+/** Reports the endpoints that failed, and returns the responses of the others. */
 function answered<Value>(
   io: Io,
   what: string,
@@ -63,7 +63,8 @@ const INTERVAL_LEAST_MS = 100
 
 const WATCH_DETAILS = `
 With --watch all members are shown: ! marks what is wrong, * what is being changed, and both come first. LAG is how many entries
-of the log a member has not applied yet. If the output is not a terminal, each refresh prints a new block.`
+of the log a member has not applied yet. A member that takes more than a second to respond is shown as silent.
+NO_COLOR=1 turns colours off. If the output is not a terminal, each refresh prints a new block.`
 
 const statusNamed = (
   name: string,
@@ -100,7 +101,7 @@ const statusNamed = (
     },
   })
 
-/** Loaded when it is asked for. */
+/** Loaded on demand. */
 async function watchStatus(io: Io, globals: GlobalValues, intervalMs: number): Promise<number> {
   if (!['simple', 'table'].includes(globals['write-out']))
     return refuse(io, 'status', rejected(`--watch prints no ${globals['write-out']}`, BAD_VALUE))
@@ -181,7 +182,7 @@ const health = defineClientCommand<typeof CLUSTER_FLAG, { readonly cluster: bool
   },
 })
 
-/** What is wrong; '' where nothing is. */
+/** Returns the problem, or '' if there is none. */
 async function problemAt(connection: Connection): Promise<string> {
   try {
     await connection.call('etcdserverpb.KV/Range', { key: utf8('health') })

@@ -32,8 +32,9 @@ const list = defineRootVerb({
   summary: 'Lists the shards with their keys, leaders, replicas and state.',
   details:
     `Simple output: ${TITLES.join(', ').toLowerCase()}. A shard contains the keys from the first\n` +
-    'one on, and below the second one (-: the end of all keys). Its size is that of one replica in bytes (0: the member\n' +
-    'that answers has no replica). ? means that the leader of the shard did not answer in time.',
+    'one on, and below the second one (-: the end of all keys). Its size is that of one replica in bytes. A member without\n' +
+    'a replica shows what the leader last reported, or 0 if there is no report yet. ? means that the leader did not\n' +
+    'respond within two seconds, and "no majority" that too few replicas are reachable. -w json prints more details.',
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: () => accepted(null),
@@ -135,7 +136,9 @@ const transfer = defineRootVerb({
   name: 'shard transfer',
   usage: '<shard> --to <member>',
   summary: 'Moves the leadership of a shard to another replica.',
-  details: 'In a cluster with one shard, use kvorum move-leader.',
+  details:
+    'The balancer leaves the leadership and that replica in place for an hour, or until the member is drained or has\n' +
+    'been down for ten seconds. In a cluster with one shard, use kvorum move-leader.',
   flags: TRANSFER_FLAGS,
   rest: { least: 1, most: 1 },
   prepare: ({ rest: [given = ''], flags: { to } }) => {
@@ -206,6 +209,9 @@ const plan = defineRootVerb({
   name: 'shard plan',
   usage: '[flags]',
   summary: 'Prints what the balancer is about to do, and why. Changes nothing.',
+  details:
+    'The balancer spreads the leaders evenly: the number of shards that members lead differs by at most one, or\n' +
+    'occasionally by two if members hold only some of the shards.',
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: () => accepted(null),

@@ -23,13 +23,18 @@ const FLAGS = {
 const DETAILS = `Connection flags and -w are given once, when you start the shell, and apply to every command that does not override
 them; a command that does not have that format prints as usual.
 
-At a terminal: Tab completes commands, flags, keys and other names, Ctrl-C stops the running command, Ctrl-D
-exits. Words are quoted as in a POSIX shell, $'\\xff\\n' included; nothing is expanded, and there are no pipes.
+At a terminal: Tab completes commands, flags, keys and other names. Ctrl-C stops the running command and the rest
+of a paste. Ctrl-D ends a command's input, or exits. Words are quoted as in a POSIX shell, $'\\xff\\n' included.
+Nothing is expanded, and there are no pipes: | & ; < and > must be quoted.
 
 From a file or a pipe it runs each line in turn, even after a failure; its status is then that of the first command
-that failed. Commands that read lines, such as txn, read the next ones.`
+that failed. Commands that read lines, such as txn, read the next ones. Ctrl-C or SIGTERM stops the script, and so
+does a closed output, with status 1.
 
-/** `commands` and `run`: all there are, which know this one. */
+After a failed import or a mistyped txn, the next lines may be its input, so they are not run: a script stops, and at
+a terminal they are ignored until you press Ctrl-C.`
+
+/** `commands` and `run` are passed in, because the list of all commands includes this one. */
 export const shell = (commands: () => readonly Command[], run: Shell['run']): Command =>
   defineClientCommand<typeof FLAGS, FlagValues<typeof FLAGS>>({
     name: 'shell',
