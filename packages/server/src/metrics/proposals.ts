@@ -19,8 +19,14 @@ export function createProposalMetrics(
   failedWrites: () => number,
 ): (status: NodeStatus) => void {
   const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers: [registry] })
-  const committed = gauge('etcd_server_proposals_committed_total', 'Log entries committed.')
-  const applied = gauge('etcd_server_proposals_applied_total', 'Log entries applied on this node.')
+  const committed = gauge(
+    'etcd_server_proposals_committed_total',
+    'Log entries committed, summed over the shards on this node.',
+  )
+  const applied = gauge(
+    'etcd_server_proposals_applied_total',
+    'Log entries applied, summed over the shards on this node.',
+  )
   const pending = gauge(
     'etcd_server_proposals_pending',
     'Log entries not yet committed, in groups that this node leads.',

@@ -7,7 +7,7 @@ const NAME = 'kvorum_request_stage_seconds'
 const HELP =
   'Time that unary requests spent in each stage on this node, in seconds. Stages that took no time are not counted.'
 
-/** A histogram by stage; several stages of every request are counted. */
+/** A histogram by stage. Serializable reads that are answered from memory on arrival have no stages, and are not in it. */
 export class StageHistogram {
   readonly #durations = STAGES.map(() => new Durations())
 
