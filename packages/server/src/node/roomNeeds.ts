@@ -3,7 +3,7 @@ import { LIMITS } from '@kvorum/model'
 import { LEVEL_OPTIONS } from '@kvorum/storage'
 
 export interface FileSystem {
-  /** That this process may still write. */
+  /** What this process may still write. */
   readonly freeBytes: number
   readonly bytes: number
 }
@@ -21,11 +21,14 @@ export async function roomOf(path: string): Promise<FileSystem> {
 
 export const freeBytesOf = async (path: string): Promise<number> => (await roomOf(path)).freeBytes
 
-/** How a node shares out the disk of its data directory. */
+/**
+ * How a node divides up the disk of its data directory. It keeps 112 MiB free, or a third of a disk smaller than 336 MiB. On top
+ * of that, the log reserves 8 MiB, and storeReserve.ts up to 45 MiB for the next start.
+ */
 export interface RoomNeeds {
-  /** Kept free from what clients write: all that the node holds in memory for the state store can be written. */
+  /** Client writes may not use this, so that all that the node holds in memory for the state store can be written. */
   readonly keptBytes: number
-  /** Of that, what the state store may need beyond a batch's own bytes: it writes and merges tables whenever it sees fit. */
+  /** The part of it that the state store may need beyond a batch's own bytes: it writes and merges tables at any time. */
   readonly storeBytes: number
   /** Its tables are of about this size. */
   readonly writeBufferBytes: number
@@ -36,8 +39,8 @@ export const COPIES = 2
 const STORE_BYTES = 2 * LEVEL_OPTIONS.writeBufferBytes
 const KEPT_BYTES = STORE_BYTES + COPIES * LIMITS.overlayBytesMax
 /**
- * Of a small disk: there the state store makes do with smaller tables. What is kept beyond its own needs is for the deletions by
- * which room is made, as they take some first.
+ * Shares of a small disk, where the state store makes do with smaller tables. What is kept beyond its own needs is for deletions,
+ * which take some space before they free any.
  */
 const KEPT_SHARE = 1 / 3
 const STORE_SHARE = 1 / 8

@@ -9,14 +9,14 @@ export interface Transfer {
 }
 
 export interface SentFile extends MadeSnapshot {
-  /** With the hash behind it. */
+  /** Including the hash at its end. */
   readonly wholeBytes: number
 }
 
 const HASH_BYTES = 32
 const BLOB_BYTES = 64 * 1024
 
-/** What a client gets: the file, and its SHA-256 hash, which is that of all of it also where only the end is sent. */
+/** What a client gets: the file, then its SHA-256 hash. The hash covers the whole file even if only its end is sent. */
 export async function* contentOf(
   file: Pick<MadeSnapshot, 'bytes' | 'read'>,
   from = 0,
@@ -32,10 +32,10 @@ export async function* contentOf(
   yield hash.digest().subarray(Math.max(0, from - file.bytes))
 }
 
-/** How long a file is kept for a client that has gone in the middle. */
+/** How long a file is kept for a client that left halfway. A `kvorum backup` that is run again in that time resumes. */
 const KEPT_MS = 600_000
 
-/** Files that clients fetch. Who loses its connection can go on with the same file for a while. */
+/** Files that clients fetch. A client that loses its connection can continue with the same file for a while. */
 export class Transfers {
   readonly #snapshots: Snapshots
   /** Every open file, and the one transfer that may read and close it. */
