@@ -16,13 +16,13 @@ interface Failures {
 }
 
 /**
- * Who gave a wrong password again and again for one user has to wait, twice as long each time. Counted by the name
- * and the address that it came from: others who log in as the same user from elsewhere do not wait, and other users
- * do not at all. A name that is nobody's is treated as any other.
+ * Repeated wrong passwords for a user make the next attempt wait, twice as long each time. Each member counts on its own, by
+ * name and address, so other users and other addresses do not wait. A successful login resets the count. A name that
+ * does not exist is treated like any other.
  */
 export class LoginBackoff {
   readonly #now: () => number
-  /** Longest since the last failure first. */
+  /** Ordered by the last failure, oldest first. */
   readonly #failures = new Map<string, Failures>()
 
   /** `now`: milliseconds of a clock that does not jump. */
@@ -70,6 +70,6 @@ export class LoginBackoff {
   }
 }
 
-/** Of one length, however long the name is that somebody sent. */
+/** Has a fixed length, however long the name that a client sent. */
 const keyOf = (name: string, host: string): string =>
   createHash('sha256').update(host).update('\0').update(name).digest('base64')

@@ -27,8 +27,10 @@ const metaRequest = (command: AuthCommand): ClientRequest => ({
 
 /**
  * etcd's tokens: letters and the number of the log entry that issued them. The letters go only to clients that
- * log in; the log and every member hold their hash. A token that is used lives on: before its time is up, and
- * seldom, the members are told to add to it.
+ * log in; the log and every member hold their hash. A token that is in use is extended from time to time, through the log.
+ *
+ * Once the cluster has `LIMITS.authTokensUnshared` tokens, clients that log in as the same user within a minute may get the
+ * same one. It stays valid while any of them uses it. A token names only its user, so it survives the loss of a role.
  */
 export class SimpleTokens implements Tokens {
   readonly #ttlMs: number
@@ -97,11 +99,11 @@ export class SimpleTokens implements Tokens {
     if (this.#used.size < LIMITS.authTokensMax) this.#used.add(hash)
     if (this.#renewing) return
     this.#renewing = true
-    // What else is used in this moment goes with it. If it fails, the next use tries again.
+    // Other tokens used in this turn are renewed with it. If that fails, the next use tries again.
     setImmediate(() => void this.#renewUsed(node))
   }
 
-  /** Goes on with those that were used meanwhile: there may be no later use to do it. */
+  /** Continues with tokens that were used meanwhile, because there may be no later use to renew them. */
   async #renewUsed(node: KvNode): Promise<void> {
     while (this.#used.size > 0) {
       const hashes = [...this.#used]

@@ -5,17 +5,17 @@ import type { FlagValues } from './flags.js'
 
 /** How much may be stored below a prefix, or in the keys that a user may write. */
 export interface Quota {
-  /** As it was given, without what it allows: `prefix:/logs/`. */
+  /** As it was given, without the limit: `prefix:/logs/`. The user or prefix need not exist yet. */
   readonly name: string
-  /** Null: it is not about one user. */
+  /** Null for a prefix quota. */
   readonly user: string | null
-  /** Null: those that the user may write. */
+  /** Null: the keys that the user may write. */
   readonly keys: KeyRange | null
   /** Infinity: no limit. */
   readonly most: Amount
 }
 
-/** Each write looks at all of them, and each has a watch of its own. */
+/** Every write is checked against all quotas, and each quota has its own watch. */
 const QUOTAS_MAX = 100
 
 export const QUOTA_FLAGS = {
@@ -71,7 +71,7 @@ function parseLimit(item: string): Parsed<Limit> {
 }
 
 const [K, Ki] = [1000, 1024]
-/** How many bytes, by the unit in small letters. Without a unit it is bytes, as for other sizes. */
+/** Bytes per unit, by its name in lower case. A number without a unit is bytes, as for other sizes. */
 const SIZES: Readonly<Record<string, number>> = {
   ...{ '': 1, b: 1, bytes: 1 },
   ...{ kb: K, mb: K ** 2, gb: K ** 3, tb: K ** 4 },

@@ -2,10 +2,10 @@ import { createPrivateKey, type KeyObject } from 'node:crypto'
 import { accepted, rejected, type Parsed } from '../config/flag.js'
 import type { PemBlock } from './pemBlocks.js'
 
-/** Tried in this order, as Go does: some tools write one of them and call it another. */
+/** PKCS #1, PKCS #8 and SEC 1 are tried in this order, as in Go: some tools write one form and label it as another. */
 const FORMS = ['pkcs1', 'pkcs8', 'sec1'] as const
 
-/** The first private key of a file, in whichever form; `file` names it in what is wrong with it. */
+/** The first private key in a file, which may hold certificates too. `file` names it in error messages. */
 export function readPrivateKey(blocks: readonly PemBlock[], file: string): Parsed<KeyObject> {
   const block = blocks.find(({ label }) => /(?:^| )PRIVATE KEY$/.test(label))
   if (block === undefined) return rejected(`${file} contains no private key in PEM format.`)
