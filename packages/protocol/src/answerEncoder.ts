@@ -135,10 +135,21 @@ function writePairs(out: WireWriter, field: number, pairs: readonly KeyValue[]):
 
 function writePair(out: WireWriter, field: number, pair: KeyValue): void {
   const before = out.length
+  writeFieldsOf(out, pair)
+  enclose(out, field, before)
+}
+
+/** A KeyValue message by itself, as etcd's database files hold it. */
+export function encodePair(pair: KeyValue): Uint8Array {
+  const out = new WireWriter(pairBytes(pair))
+  writeFieldsOf(out, pair)
+  return out.finish()
+}
+
+function writeFieldsOf(out: WireWriter, pair: KeyValue): void {
   writeId(out, 6, pair.lease)
   writeBytes(out, 5, pair.value)
   writeBeforeValue(out, pair)
-  enclose(out, field, before)
 }
 
 function writeBeforeValue(out: WireWriter, pair: KeyValue): void {

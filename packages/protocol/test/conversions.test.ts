@@ -19,6 +19,7 @@ import {
 } from '@kvorum/model'
 import {
   answerEncoder,
+  encodePair,
   encodePairs,
   toKeyValue,
   codec,
@@ -432,6 +433,8 @@ t.test('the fast encoder makes the bytes of the messages', async t => {
       const kvs = pairs.map(([kv, large]) => (large ? { ...kv, value: Buffer.alloc(3_000, 7) } : kv))
       const slow = codec('etcdserverpb.RangeResponse').encode({ kvs: kvs.map(toKeyValue) })
       assert.equal(hex(Buffer.concat(encodePairs(kvs))), hex(slow))
+      for (const kv of kvs)
+        assert.equal(hex(encodePair(kv)), hex(codec('mvccpb.KeyValue').encode(toKeyValue(kv))))
     }),
     { numRuns: 100 },
   )

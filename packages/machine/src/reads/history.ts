@@ -1,12 +1,9 @@
 import {
   type Checksum,
-  EMPTY,
   intersectRanges,
   isPoint,
   type KeyRange,
-  type KeyValue,
   LIMITS,
-  NO_LEASE,
   ok,
   rangeContains,
   refuse,
@@ -16,13 +13,14 @@ import {
   type WatchEvent,
 } from '@kvorum/model'
 import { CorruptRecordError } from '../rows/corrupt.js'
-import { decodeCurrent, decodeHistory, decodePast, type HistoryRecord } from '../rows/record.js'
-import { currentKey, historyStart, type HistoryKey, parseHistoryKey, pastKey } from '../rows/rowKeys.js'
+import { decodeHistory, type HistoryRecord } from '../rows/record.js'
+import { historyStart, type HistoryKey, parseHistoryKey } from '../rows/rowKeys.js'
 import { nextSlice } from '../rows/slices.js'
 import type { Step } from '../rows/step.js'
-import { getRows, scanRows } from '../rows/view.js'
+import { scanRows } from '../rows/view.js'
 import { skipToChange } from './nextChange.js'
 import { chargeOf } from './answer.js'
+import { deletedVersion, loadVersions, type NamedVersion, type TableName } from './loadVersions.js'
 import type { Reader } from './reader.js'
 
 export interface HistoryLimits {
@@ -71,13 +69,14 @@ export function* readHistory(
   /** What `bytes` was before the open revision. */
   let before = 0
   let slice = 1
+  let likely: TableName = 'current'
   let rowsMax = CHANGES_MAX
   let gte = historyStart(from)
   const lt = historyStart(last + 1)
   for (;;) {
     const page = (yield* scanRows(reader.view, [{ gte, lt, rowsMax, ...PAGE }]))[0]!
     const changes = parseChanges(reader.checksum, page.rows, range, options.isWanted)
-    const loaded: WatchEvent[] = []
+    let loaded: WatchEvent[] = []
     for (const [at, change] of changes.entries()) {
       if (open !== null && open.revision !== change.revision) {
         done.push(open)
@@ -87,13 +86,8 @@ export function* readHistory(
         }
       }
       if (loaded.length === 0) {
-        loaded.push(
-          ...(yield* loadEvents(
-            reader,
-            changes.slice(at, at + Math.min(slice, CHANGES_MAX)),
-            options.prev === true,
-          )),
-        )
+        const some = changes.slice(at, at + Math.min(slice, CHANGES_MAX))
+        ;({ events: loaded, likely } = yield* loadEvents(reader, some, options.prev === true, likely))
         const average = loaded.reduce((sum, each) => sum + bytesOf(each), 0) / loaded.length
         slice = nextSlice(slice, slice * average)
       }
@@ -141,52 +135,28 @@ function parseChanges(
   return changes
 }
 
-function* loadEvents(reader: Reader, changes: readonly Change[], withPrev: boolean): Step<WatchEvent[]> {
-  const wanted: Uint8Array[] = []
+function* loadEvents(
+  reader: Reader,
+  changes: readonly Change[],
+  withPrev: boolean,
+  table: TableName,
+): Step<{ readonly events: WatchEvent[]; readonly likely: TableName }> {
+  const named: NamedVersion[] = []
   for (const change of changes) {
-    if (change.kind === 'put') wanted.push(currentKey(change.key), pastKey(change.key, change.revision))
-    if (hasPrev(reader, change, withPrev)) wanted.push(pastKey(change.key, change.prev))
+    const { kind, key, revision, prev } = change
+    if (kind === 'put') named.push({ key, revision, isPast: false })
+    if (hasPrev(reader, change, withPrev)) named.push({ key, revision: prev, isPast: true })
   }
-  const rows = yield* getRows(reader.view, wanted)
+  const { versions, likely } = yield* loadVersions(reader.view, named, table)
   let next = 0
-  return changes.map(change => {
-    const put = change.kind === 'put' ? putVersion(reader, change, rows[next++]!, rows[next++]!) : null
-    const kv = put ?? deletedVersion(change)
-    const prev = hasPrev(reader, change, withPrev)
-      ? pastVersion(reader, change, change.prev, rows[next++]!)
-      : null
-    return { kind: change.kind, kv, prev }
-  })
+  const events = changes.map(change => ({
+    kind: change.kind,
+    kv: change.kind === 'put' ? versions[next++]! : deletedVersion(change),
+    prev: hasPrev(reader, change, withPrev) ? versions[next++]! : null,
+  }))
+  return { events, likely }
 }
 
 /** What an event replaced is gone at and below the compact revision, whether its row still exists or not. */
 const hasPrev = (reader: Reader, change: Change, withPrev: boolean): boolean =>
   withPrev && change.prev !== 0 && change.revision > reader.compactRevision
-
-const deletedVersion = (change: Change): KeyValue => ({
-  key: change.key,
-  create: 0,
-  mod: change.revision,
-  version: 0,
-  value: EMPTY,
-  lease: NO_LEASE,
-})
-
-function putVersion(
-  reader: Reader,
-  change: Change,
-  current: Uint8Array | null,
-  past: Uint8Array | null,
-): KeyValue {
-  if (current !== null) {
-    const kv = decodeCurrent(reader.checksum, currentKey(change.key), change.key, current)
-    if (kv.mod === change.revision) return kv
-  }
-  return pastVersion(reader, change, change.revision, past)
-}
-
-function pastVersion(reader: Reader, change: Change, revision: Revision, row: Uint8Array | null): KeyValue {
-  const rowKey = pastKey(change.key, revision)
-  if (row === null) throw new CorruptRecordError(rowKey, 'history without its version')
-  return decodePast(reader.checksum, rowKey, change.key, row).kv
-}

@@ -1,12 +1,9 @@
-import { EMPTY, type KeyValue, LIMITS, NO_LEASE, rangeContains, type Revision } from '@kvorum/model'
+import { type KeyValue, LIMITS, rangeContains, type Revision } from '@kvorum/model'
 import { CorruptRecordError } from '../rows/corrupt.js'
 import { decodeCurrent, decodeHistory, decodePast } from '../rows/record.js'
 import {
-  currentKey,
   historyStart,
-  type HistoryKey,
   parseHistoryKey,
-  pastKey,
   type RowRange,
   rowsOfKeys,
   TABLES,
@@ -14,7 +11,8 @@ import {
 } from '../rows/rowKeys.js'
 import { nextSlice } from '../rows/slices.js'
 import type { Step } from '../rows/step.js'
-import { getRows, scanRows } from '../rows/view.js'
+import { scanRows } from '../rows/view.js'
+import { deletedVersion, loadVersions, type NamedVersion, type TableName } from './loadVersions.js'
 import type { Reader } from './reader.js'
 
 /**
@@ -35,14 +33,10 @@ export interface NumberedChange {
 }
 
 /** Names a version from before the compact revision. Not by its row: that changes when the key does. */
-export interface OldVersion {
-  readonly revision: Revision
+export interface OldVersion extends NamedVersion {
   readonly sub: number
-  readonly key: Uint8Array
   /** Of its row. */
   readonly bytes: number
-  /** It had been replaced when it was named. The key's current row is then not read: it may be much larger. */
-  readonly isPast: boolean
 }
 
 export interface OldVersions {
@@ -85,27 +79,7 @@ export function* nextOldVersions({ reader, tables }: OldVersions): Step<OldVersi
 
 /** The versions that `nextOldVersions` named, in their order. */
 export function* loadOldVersions(reader: Reader, named: readonly OldVersion[]): Step<KeyValue[]> {
-  const first = yield* versionsIn(
-    reader,
-    named.map(({ key, revision, isPast }) => (isPast ? pastKey(key, revision) : currentKey(key))),
-  )
-  const isFound = ({ revision }: OldVersion, i: number): boolean => first[i]?.mod === revision
-  const replaced = named.filter((old, i) => !isFound(old, i))
-  const past = yield* versionsIn(
-    reader,
-    replaced.map(({ key, revision }) => pastKey(key, revision)),
-  )
-  let next = 0
-  return named.map((old, i) => {
-    const version = (isFound(old, i) ? first[i] : past[next++]) ?? null
-    if (version === null) throw new CorruptRecordError(pastKey(old.key, old.revision), 'the version is gone')
-    return version
-  })
-}
-
-function* versionsIn(reader: Reader, rows: readonly Uint8Array[]): Step<(KeyValue | null)[]> {
-  const values = yield* getRows(reader.view, rows)
-  return values.map((value, i) => (value === null ? null : versionOf(reader, rows[i]!, value)))
+  return (yield* loadVersions(reader.view, named)).versions
 }
 
 /** Null where it cannot be read at the compact revision or later. */
@@ -126,6 +100,7 @@ export interface Changes {
   named: NamedChange[]
   /** How many values are loaded next. It follows their size. */
   slice: number
+  likely: TableName
   revision: Revision
   /** The next number within `revision`. */
   sub: number
@@ -138,7 +113,7 @@ export interface ChangesShare {
   readonly part: number
 }
 
-type NamedChange = HistoryKey & { readonly kind: 'put' | 'delete' }
+type NamedChange = NamedVersion & { readonly kind: 'put' | 'delete' }
 
 /** From this part on, pages have their full size. */
 const FULL_PART = 1 / 16
@@ -157,6 +132,7 @@ export const openChanges = (
   },
   named: [],
   slice: 1,
+  likely: 'current',
   revision: 0,
   sub: 0,
 })
@@ -179,29 +155,27 @@ function* nameChanges(changes: Changes, rows: RowRange): Step<NamedChange[]> {
   for (const { key, value } of page.rows) {
     const at = parseHistoryKey(key)
     if (at === null) throw new CorruptRecordError(key, 'not a history row')
-    if (share.has(at.key)) found.push({ kind: decodeHistory(reader.checksum, key, value).kind, ...at })
+    if (!share.has(at.key)) continue
+    const { kind } = decodeHistory(reader.checksum, key, value)
+    found.push({ kind, key: at.key, revision: at.revision, isPast: false })
   }
   return found
 }
 
-function resize(changes: Changes, puts: number, rows: readonly (Uint8Array | null)[]): void {
+function resize(changes: Changes, puts: number, bytes: number): void {
   const scale = Math.min(1, changes.share.part / FULL_PART)
-  const bytes = rows.reduce((sum, row) => sum + (row?.length ?? 0), 0)
   const wanted = nextSlice(changes.slice, ((bytes / Math.max(1, puts)) * changes.slice) / scale)
   changes.slice = Math.min(wanted, Math.ceil(VERSIONS_MAX * scale))
 }
 
 function* loadChanges(changes: Changes, found: readonly NamedChange[]): Step<NumberedChange[]> {
-  const { reader } = changes
   const puts = found.filter(({ kind }) => kind === 'put')
-  const versions = yield* getRows(
-    reader.view,
-    puts.flatMap(({ key, revision }) => [currentKey(key), pastKey(key, revision)]),
-  )
-  if (found.length > 0) resize(changes, puts.length, versions)
+  const { versions, bytes, likely } = yield* loadVersions(changes.reader.view, puts, changes.likely)
+  changes.likely = likely
+  if (found.length > 0) resize(changes, puts.length, bytes)
   let next = 0
   return found.map(at => {
-    const kv = at.kind === 'put' ? putAt(reader, at, versions[next++]!, versions[next++]!) : deletionAt(at)
+    const kv = at.kind === 'put' ? versions[next++]! : deletedVersion(at)
     if (at.revision !== changes.revision) Object.assign(changes, { revision: at.revision, sub: 0 })
     // A number may be missing where what it counted is compacted; a put knows its own.
     const sub = Math.max(changes.sub, kv.sub ?? 0)
@@ -209,27 +183,3 @@ function* loadChanges(changes: Changes, found: readonly NamedChange[]): Step<Num
     return { revision: at.revision, sub, kind: at.kind, kv }
   })
 }
-
-function putAt(
-  reader: Reader,
-  { key, revision }: HistoryKey,
-  current: Uint8Array | null,
-  past: Uint8Array | null,
-): KeyValue {
-  if (current !== null) {
-    const kv = decodeCurrent(reader.checksum, currentKey(key), key, current)
-    if (kv.mod === revision) return kv
-  }
-  const rowKey = pastKey(key, revision)
-  if (past === null) throw new CorruptRecordError(rowKey, 'history without its version')
-  return decodePast(reader.checksum, rowKey, key, past).kv
-}
-
-const deletionAt = ({ key, revision }: HistoryKey): KeyValue => ({
-  key,
-  create: 0,
-  mod: revision,
-  version: 0,
-  value: EMPTY,
-  lease: NO_LEASE,
-})

@@ -1,6 +1,7 @@
 import {
   assert,
   ByteReader,
+  getU32,
   groupId,
   type GroupId,
   kindTable,
@@ -149,15 +150,12 @@ export interface HistoryKey {
 
 export function parseHistoryKey(row: Uint8Array): HistoryKey | null {
   if (row.length < 15) return null
-  const revision = u32At(row, 1) * 2 ** 32 + u32At(row, 5)
-  const position = u32At(row, 9)
+  const revision = getU32(row, 1) * 2 ** 32 + getU32(row, 5)
+  const position = getU32(row, 9)
   const user = unescapeKey(row, 13)
   if (user === null || user.end !== row.length || !Number.isSafeInteger(revision)) return null
   return { revision, position, key: user.key }
 }
-
-const u32At = (row: Uint8Array, at: number): number =>
-  ((row[at]! << 24) | (row[at + 1]! << 16) | (row[at + 2]! << 8) | row[at + 3]!) >>> 0
 
 /** The user's key that a row of the state store is about; null: none, or the row's key is damaged. */
 export function userKeyOf(row: Uint8Array): Uint8Array | null {
@@ -181,10 +179,8 @@ export function writePosition(row: Buffer, at: number, position: number, descend
   putU32(row, at + 4, descending ? ~low >>> 0 : low)
 }
 
-export const readDescending = (row: Uint8Array, at: number): number => {
-  const view = new DataView(row.buffer, row.byteOffset, row.byteLength)
-  return (~view.getUint32(at) >>> 0) * 2 ** 32 + (~view.getUint32(at + 4) >>> 0)
-}
+export const readDescending = (row: Uint8Array, at: number): number =>
+  (~getU32(row, at) >>> 0) * 2 ** 32 + (~getU32(row, at + 4) >>> 0)
 
 const groupPrefix = (group: GroupId, kind: number, tail: number): Buffer => {
   const row = Buffer.allocUnsafe(6 + tail)

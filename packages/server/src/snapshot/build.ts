@@ -5,7 +5,6 @@ import {
   assert,
   HeldStateLost,
   type HeldState,
-  type KeyValue,
   type NodeId,
   type Revision,
   type StoreAnswer,
@@ -20,7 +19,7 @@ import {
   overlaySnapshot,
 } from '@kvorum/machine'
 import { compareVersions, loadMetaState, toldVersion, type MetaState } from '@kvorum/placement'
-import { codec } from '@kvorum/protocol'
+import { codec, encodePair } from '@kvorum/protocol'
 import { addEntry, closeBucket, openBucket } from '@kvorum/storage'
 import { alarmEntries } from './alarmBucket.js'
 import { authEntries, type BucketEntry, roleEntries, userEntries } from './authBuckets.js'
@@ -236,9 +235,6 @@ function* loadMeta(): Generator<StoreNeed, MetaState, StoreAnswer> {
 
 const KEY_VALUE = codec('mvccpb.KeyValue')
 
-const encodeKeyValue = ({ key, create, mod, version, value, lease }: KeyValue): Uint8Array =>
-  KEY_VALUE.encode({ key, create_revision: create, mod_revision: mod, version, value, lease })
-
 async function fillKeys(file: SnapshotFile, source: Source): Promise<void> {
   const readers = readersOf(source)
   await addChanges(file, source, readers, await fillOldVersions(file, source, readers))
@@ -272,7 +268,7 @@ async function addChanges(
   for await (const page of changesOf(readers, since)) {
     for (const { revision: at, sub, kind, kv } of page) {
       const tombstone = kind === 'delete'
-      const value = tombstone ? KEY_VALUE.encode({ key: kv.key }) : encodeKeyValue(kv)
+      const value = tombstone ? KEY_VALUE.encode({ key: kv.key }) : encodePair(kv)
       last = addVersion(file, { revision: at, sub, tombstone }, value)
       ended?.note(kv)
     }
@@ -306,7 +302,7 @@ async function fillOldVersions(
         // Numbers count within a shard; those of a transaction over several must differ in the file.
         const next = revision === last.revision ? Math.max(sub, last.sub + 1) : sub
         last = { revision, sub: next, tombstone: false }
-        addVersion(file, last, encodeKeyValue(kv))
+        addVersion(file, last, encodePair(kv))
         source.ended?.note(kv)
       })
       await file.drain()
