@@ -57,6 +57,8 @@ export async function readPage(db: Database, scan: StoreScan, snapshot: Snapshot
     lt,
     reverse,
     values,
+    // A value that is not wanted still comes as an empty one, and a string costs much less than a buffer.
+    valueEncoding: values ? 'view' : 'utf8',
     snapshot,
     signal: stop.signal,
     highWaterMarkBytes: READ_BYTES_MAX,
