@@ -170,7 +170,10 @@ function load(turn: Turn, group: Group, bootstrap: Bootstrap): void {
   })
 }
 
-/** A split may have been applied here that the map, as this node knows it, does not tell of yet. */
+/**
+ * Loads replicas that this node's map does not list yet: a split may have been applied here, or a shard may have moved here. Without
+ * them, a shard that was just moved could lose its majority when all members lose power at once.
+ */
 function searchStore(turn: Turn, bootstrap: Bootstrap): void {
   const { replica } = turn.state.groups.get(META_GROUP) ?? { replica: NO_REPLICA }
   if (replica === NO_REPLICA || turn.state.dormant.search !== 'none') return

@@ -11,9 +11,9 @@ import {
 import type { Group } from '../state/state.js'
 
 /**
- * How many requests for single keys the leader of a shard has had since it last told of it, and a sample of the keys:
- * every n-th one, and half as many of them whenever there are too many. Counted only where the oracle gives revisions,
- * since an only shard has no others to be compared with; there reads ask the leader, too, unless nothing is written.
+ * How many single-key requests a shard's leader has had since its last report, and a sample of their keys: every n-th one,
+ * thinned by half whenever there are too many. They are counted only with the oracle, because then reads ask the leader too.
+ * Reads that a replica serves by itself are not counted, and reads that share a request count once.
  */
 export interface Demand {
   requests: number
