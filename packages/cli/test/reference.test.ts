@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import * as client from '@kvorum/client'
 import { COMMANDS } from '#src/run.js'
+import { clientPage } from './reference/clientPage.js'
 import { paragraphs } from './reference/markdown.js'
 import { referencePages } from './reference/pages.js'
 
@@ -28,4 +29,23 @@ t.test('help keeps its meaning in Markdown', async t => {
     paragraphs('Reads <key> with --rev=4,\nor `a <b>`:\n  get \\n  *\nThat is all.'),
     'Reads \\<key> with `--rev=4`,\nor `a <b>`:\n\n```text\n  get \\n  *\n```\n\nThat is all.',
   )
+})
+
+t.test('an @ in running text does not end a comment, but a tag at the start of a line does', async t => {
+  const declarations = `
+/**
+ * Works with @opentelemetry/api and with
+ * @opentelemetry/sdk-node, too.
+ *
+ * Ask @ any time.
+ * @see Span
+ */
+export interface Tracer {
+  /** See @opentelemetry/api for the kinds. */
+  kind: number
+}`
+  const page = clientPage(t.testdir({ dist: { 'client.d.ts': declarations, embed: {}, testing: {} } }))
+  t.match(page, 'Works with @opentelemetry/api and with\n@opentelemetry/sdk-node, too.\n\nAsk @ any time.\n')
+  t.match(page, '- `kind: number`: See @opentelemetry/api for the kinds.\n')
+  t.notMatch(page, 'Span')
 })

@@ -110,7 +110,9 @@ const signatureOf = (node: ts.Node): string =>
     .replaceAll(/;(?= })|;$|, void, undefined(?=>)|\$1/g, '')
     .replaceAll('`', "'")
 
+/** Up to the first line that starts with a tag. TypeScript's own text would also end at an `@` in the middle of a sentence. */
 function commentOf(node: ts.Node): string {
   const comment = ts.getJSDocCommentsAndTags(node).filter(ts.isJSDoc).at(-1)
-  return ts.getTextOfJSDocComment(comment?.comment) ?? ''
+  const text = (comment?.getText() ?? '').replaceAll(/^\/\*\* ?|\*\/$/g, '').replaceAll(/^[ \t]*\* ?/gm, '')
+  return text.split(/^@\w+(?!\S)/m)[0]!.trim()
 }
