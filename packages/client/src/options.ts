@@ -48,15 +48,12 @@ export interface ConnectOptions {
   readonly toLeader?: boolean
   /**
    * Whether puts, deletes and transactions use a session, which lets the client retry them after a lost response
-   * without applying them twice.
+   * without applying them twice. By default, a write uses a session if the servers grant one, and is otherwise sent
+   * without. With `true`, it rejects with the outcome `notApplied` if the servers refuse a session. With `false`, the
+   * client never opens one, which saves the servers up to a seventh of the work per write, and more without `pipelining`.
    *
-   * - Default: use a session if the servers grant one, and otherwise send the write without.
-   * - `true`: reject the write, with the outcome `notApplied`, if the servers refuse a session.
-   * - `false`: never use a session. This saves the servers up to a seventh of the work per write, and more without
-   *   `pipelining`.
-   *
-   * etcd has no sessions, so writes to it are always sent without one, and the client asks for one again once a minute.
-   * A write without a session is not retried if it may have been applied.
+   * etcd has no sessions, so writes to it are sent without one even with `true`. Unless this is `false`, the client asks
+   * such servers for a session again once a minute. A write without a session is not retried if it may have been applied.
    */
   readonly exactlyOnce?: boolean
   /** A user name and password, or a token, for a cluster with authentication enabled. */

@@ -31,10 +31,10 @@ const list = defineRootVerb({
   usage: '[flags]',
   summary: 'Lists the shards with their keys, leaders, replicas and state.',
   details:
-    `Simple output: ${TITLES.join(', ').toLowerCase()}. A shard contains the keys from the first\n` +
-    'one on, and below the second one (-: the end of all keys). Its size is that of one replica in bytes. A member without\n' +
-    'a replica shows what the leader last reported, or 0 if there is no report yet. ? means that the leader did not\n' +
-    'respond within two seconds, and "no majority" that too few replicas are reachable. -w json prints more details.',
+    `Simple output: ${TITLES.join(', ').toLowerCase()}. FROM is inclusive and TO is exclusive;\n` +
+    '- is the end of the keyspace. SIZE is the size in bytes of the replica on the member that you asked. If it has none,\n' +
+    'it is what the leader last reported, or 0 if there is no report yet. ? means that the leader did not respond within\n' +
+    'two seconds, and "no majority" that too few replicas are reachable. -w json prints more details.',
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: () => accepted(null),

@@ -10,6 +10,11 @@ import type { DiscoveryOptions } from './discovery.js'
  * How to choose among the connected, healthy servers for a call that any of them can handle. `roundRobin`: each in
  * turn. `random`: one at random. `leastLatency`: the one that has recently responded fastest, and occasionally another
  * to measure it again. `srvWeights`: according to the weights of the SRV records found through `discovery.srv`.
+ *
+ * With `pipelining`, up to 128 linearizable single-key reads that start in the same event loop turn all go to one server.
+ * A server that fails is skipped for about a second, and for longer after each further failure, up to ten seconds. It
+ * must then respond to a probe. If the chosen server does not accept a connection within 250 ms, the call goes to the
+ * first other one that does.
  */
 export type Strategy = 'roundRobin' | 'random' | 'leastLatency' | 'srvWeights' | WeightedStrategy
 
