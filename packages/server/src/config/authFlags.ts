@@ -8,7 +8,12 @@ export const AUTH_FLAGS = {
     'Kind of tokens: simple, or jwt,priv-key=FILE,pub-key=FILE,sign-method=RS256,ttl=5m.',
   ),
   'auth-token-ttl': zeroIsDefault(
-    capped(300, { least: 0, most: 31_536_000 }, 'seconds', 'Lifetime of a simple token after its last use.'),
+    capped(
+      300,
+      { least: 0, most: 31_536_000 },
+      'seconds',
+      'Seconds that a simple token stays valid after its last use; it can last up to a quarter longer.',
+    ),
   ),
   'audit-log': text(
     '',
