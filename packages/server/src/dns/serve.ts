@@ -22,7 +22,7 @@ export async function serveDns(
   if (dnsListen.length === 0) return []
   const questions = new Counter({
     name: 'kvorum_dns_questions_total',
-    help: 'DNS queries to this member, by outcome: a DNS response code, or dropped.',
+    help: 'DNS queries to this member, by outcome: a DNS response code, or dropped. Only with --dns-listen.',
     labelNames: ['outcome'],
     registers: [registry],
   })

@@ -5,7 +5,7 @@ import { format, resolveConfig } from 'prettier'
 import { dashboard } from './dashboard.js'
 import { TABLES } from './tables.js'
 
-const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url))
+export const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url))
 const GENERATED = /(<!-- `npm run docs`: (\w+) -->\n)[\s\S]*?(<!-- end -->)/g
 
 export interface Page {

@@ -5,7 +5,7 @@ import { ETCD_FLAGS } from '#src/config/etcdFlags.js'
 import type { Flag } from '#src/config/flag.js'
 import { FLAG_TABLES } from '#src/config/flags.js'
 import { ALIAS_NAMES } from '#src/config/names.js'
-import { running } from '../harness.js'
+import { allMetrics } from './metrics.js'
 
 const code = (text: string): string => `\`${text}\``
 const table = (heading: readonly string[], rows: readonly (readonly string[])[]): string =>
@@ -89,12 +89,9 @@ function alerts(): string {
   return table(['Alert', 'Severity', 'What to do'], rows)
 }
 
-/** What a server exposes, without the metrics of the process, which depend on the system. */
 async function metrics(): Promise<string> {
-  await using server = await running()
-  const text = await (await fetch(`${server.url}/metrics`)).text()
-  const rows = [...text.matchAll(/^# HELP ((?!nodejs_|process_|os_)\S+) (.*)\n# TYPE \S+ (\w+)$/gm)]
-    .map(([, name, help, type]) => [code(name!), type!, marked(help!)])
+  const rows = (await allMetrics())
+    .map(({ name, type, help }) => [code(name), type, marked(help)])
     .sort(([a], [b]) => (a! < b! ? -1 : 1))
   return table(['Metric', 'Type', 'Meaning'], rows)
 }
