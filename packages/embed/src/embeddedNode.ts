@@ -47,8 +47,9 @@ export class EmbeddedNode {
   /** A client that calls this node directly, without a network connection. */
   readonly db: KvorumClient
   /**
-   * Resolves when the node has been closed. Rejects with ERR_KV_NODE_FAILED if the node stops because of a fatal error.
-   * Its data stays on disk, unless the directory is temporary. Either way the node has shut down, so another can use the directory.
+   * Resolves when the node has been closed. Rejects with ERR_KV_NODE_FAILED if the node stops because of a fatal error,
+   * or if closing it fails. Its data stays on disk, unless the directory is temporary. By then the node has shut down, so
+   * another can use the directory.
    */
   readonly closed: Promise<void>
   readonly #config: ServerConfig
@@ -82,7 +83,7 @@ export class EmbeddedNode {
       this.#tellClosed = closed
       this.#tellFailed = failed
     })
-    // Whoever does not ask hears of it by the calls that fail.
+    // A program that ignores `closed` learns of the failure from its calls.
     this.closed.catch(() => undefined)
   }
 
@@ -95,7 +96,7 @@ export class EmbeddedNode {
       .map(({ address, port }) => (isIPv6(address) ? `[${address}]:${port}` : `${address}:${port}`))
   }
 
-  /** @internal Rejects where it cannot start. */
+  /** @internal Rejects if it cannot start. */
   async start(): Promise<this> {
     try {
       await this.#run()
@@ -139,14 +140,18 @@ export class EmbeddedNode {
 
   async #close(): Promise<void> {
     try {
-      await this.db.close()
-      await this.#stop()
+      await this.db.close().finally(() => this.#stop())
       if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
+    } catch (error) {
+      this.#failure ??= new KvorumError(
+        'ERR_KV_NODE_FAILED',
+        `the node did not shut down cleanly: ${String(error)}`,
+      )
+      throw error
     } finally {
-      // On a broken disk the shutdown may fail, too.
-      if (this.#failure !== null) this.#tellFailed(this.#failure)
+      if (this.#failure === null) this.#tellClosed()
+      else this.#tellFailed(this.#failure)
     }
-    this.#tellClosed()
   }
 
   async #stop(): Promise<void> {
@@ -166,7 +171,7 @@ export class EmbeddedNode {
     void this.close().catch(() => undefined)
   }
 
-  /** It is mended by another start; calls wait for that. */
+  /** For a fault that a restart repairs. Calls wait for it. */
   #startAgain(reason: string): void {
     if (this.#ending !== null || this.#stoppingToStartAgain) return
     this.#logger.error({ reason }, 'this node is restarting')

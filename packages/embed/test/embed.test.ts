@@ -69,6 +69,18 @@ t.test('three nodes in one process go on when one of them is closed, and take it
   await t.rejects(cluster.restart(3), { code: 'ERR_KV_INVALID_ARGUMENT' })
 })
 
+t.test('if closing fails, the node still shuts down, and closed rejects', async t => {
+  const dataDir = t.testdir()
+  const node = await startNode({ dataDir })
+  await node.db.put('k', 'v', { timeoutMs: 60_000 })
+  const close = node.db.close.bind(node.db)
+  node.db.close = () => close().then(() => Promise.reject(new Error('a test')))
+  await t.rejects(node.close(), { message: 'a test' })
+  await t.rejects(node.closed, { code: 'ERR_KV_NODE_FAILED', message: /did not shut down cleanly.*a test/ })
+  await using again = await startNode({ dataDir })
+  t.equal((await again.db.get('k', { timeoutMs: 60_000 }))?.text(), 'v')
+})
+
 /** Until the member has counted, and heard of what the others wrote. */
 async function refuses({ db }: EmbeddedNode): Promise<void> {
   for (;;) {
