@@ -88,10 +88,14 @@ export async function probe(
   return { max, failed }
 }
 
-const LEADER_CHANGES = 'etcd_server_leader_changes_seen_total'
+/** In any Raft group. */
+const LEADER_CHANGES = {
+  ours: 'kvorum_group_leader_changes_total',
+  etcd: 'etcd_server_leader_changes_seen_total',
+}
 
 export async function leaderChanges(cluster: Cluster, member: number): Promise<number> {
-  const seen = metricMax(await cluster.metrics(member), LEADER_CHANGES)
+  const seen = metricMax(await cluster.metrics(member), LEADER_CHANGES[cluster.system])
   return Number.isNaN(seen) ? 0 : seen
 }
 

@@ -38,7 +38,7 @@ interface Measured extends LoadResult {
 
 async function leaderChanges(cluster: Cluster): Promise<number> {
   const texts = await Promise.all(cluster.pids.map((_, index) => cluster.metrics(index)))
-  return Math.max(...texts.map(text => metricMax(text, 'etcd_server_leader_changes_seen_total')))
+  return Math.max(...texts.map(text => metricMax(text, 'kvorum_group_leader_changes_total')))
 }
 
 async function measure(cluster: Cluster, title: string, load: () => Promise<LoadResult>): Promise<Measured> {

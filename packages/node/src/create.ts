@@ -242,6 +242,7 @@ const noCounts = (): NodeState['counters'] => ({
   persists: 0,
   flushes: 0,
   leaderChanges: 0,
+  groupLeaderChanges: 0,
   snapshotsSent: 0,
   snapshotsInstalled: 0,
   leasesExpired: 0,

@@ -1,5 +1,6 @@
 import {
   isAbsorb,
+  META_GROUP,
   NO_LEASE,
   splitsShard,
   stamped,
@@ -89,8 +90,9 @@ function leadershipChanged(turn: Turn, group: Group): void {
   }
   if (raft.leader !== group.knownLeader) {
     group.knownLeader = raft.leader
-    turn.state.counters.leaderChanges++
     if (raft.leader !== 0) {
+      turn.state.counters.groupLeaderChanges++
+      if (group.id === META_GROUP) turn.state.counters.leaderChanges++
       note(turn, 'info', 'Leader elected', {
         group: group.id,
         term: raft.term,

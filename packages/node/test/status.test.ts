@@ -2,7 +2,7 @@ import t from 'tap'
 import { groupId, pointRange, utf8 } from '@kvorum/model'
 import { encodeMetaCommand, placedShard } from '@kvorum/placement'
 import { statusOf } from '#src/status.js'
-import { metaOf } from '#src/state/membership.js'
+import { leaderNode, metaOf } from '#src/state/membership.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { get, leader, put } from './requests.js'
 import { ledByFirst, revisionOf, threeShards } from './threeShards.js'
@@ -38,6 +38,18 @@ t.test('Status speaks of the log of the first shard, before and after it is spli
   t.ok(log() > before)
   cluster.ask(node, put('a', 'w'))
   t.ok(log() > before)
+})
+
+t.test('a failover counts as one change of the leader, however many shards there are', async t => {
+  const { cluster, leader: old, other } = ledByFirst()
+  const leaders = () => [...other.state.groups.values()].map(leaderNode)
+  cluster.until(() => leaders().every(id => id === old.id))
+  const before = statusOf(other.state, () => 0).counters
+  old.kill()
+  cluster.until(() => leaders().every(id => id !== null && id !== old.id))
+  const after = statusOf(other.state, () => 0).counters
+  t.equal(after['leaderChanges']! - before['leaderChanges']!, 1)
+  t.equal(after['groupLeaderChanges']! - before['groupLeaderChanges']!, 4)
 })
 
 const revisionAt = ({ state }: MiniNode): number => statusOf(state, () => 0).header.revision

@@ -46,6 +46,7 @@ const NAMES = [
 
 t.test("metrics have etcd's names", async t => {
   await using server = await running()
+  server.node.counters = { leaderChanges: 1 }
   await (await fetch(`${server.url}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' })).text()
   await (await fetch(`${server.url}/health`)).text()
   const text = await (await fetch(`${server.url}/metrics`)).text()

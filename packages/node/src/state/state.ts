@@ -209,7 +209,10 @@ export interface Counters {
   forwarded: number
   persists: number
   flushes: number
+  /** New leaders of the meta group, which clients see as the cluster's leader. */
   leaderChanges: number
+  /** New leaders of any group. */
+  groupLeaderChanges: number
   snapshotsSent: number
   snapshotsInstalled: number
   leasesExpired: number

@@ -187,7 +187,6 @@ export function createEdge(
   const quotas =
     limits.quotas.length === 0 ? null : new Quotas({ node, limits, logger, pages }, limits.quotas)
   const metrics = createMetrics(registry, node, {
-    leaderChanges: leader.changes,
     pendingEvents: () => state.pendingEvents,
     queuedLarge: () => reads.queued + uploads.queued,
     tls,

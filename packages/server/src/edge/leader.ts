@@ -6,8 +6,6 @@ import type { KvNode } from '@kvorum/model'
  */
 export interface LeaderWatch {
   known(): boolean
-  /** Changes of leader seen so far. */
-  readonly changes: () => number
   /** Calls `lost` once, when the leader has been missing for too long. The result takes it back. */
   require(lost: () => void): () => void
   close(): void
@@ -27,14 +25,9 @@ const everyReal: Every = (ms, act) => {
 
 export function watchLeader(node: KvNode, electionTimeoutMs: number, every: Every = everyReal): LeaderWatch {
   const requiring = new Set<() => void>()
-  let leader = node.leaderNode()
-  let changes = 0
   let missedLooks = 0
   const look = (): void => {
-    const now = node.leaderNode()
-    if (now !== leader && now !== 0n) changes++
-    leader = now
-    missedLooks = now === 0n ? missedLooks + 1 : 0
+    missedLooks = node.leaderNode() === 0n ? missedLooks + 1 : 0
     if (missedLooks < PATIENCE_ELECTION_TIMEOUTS * LOOKS_PER_ELECTION_TIMEOUT) return
     for (const lost of requiring) lost()
     requiring.clear()
@@ -42,7 +35,6 @@ export function watchLeader(node: KvNode, electionTimeoutMs: number, every: Ever
   const close = every(Math.max(1, electionTimeoutMs / LOOKS_PER_ELECTION_TIMEOUT), look)
   return {
     known: () => node.leaderNode() !== 0n,
-    changes: () => changes,
     require: lost => {
       requiring.add(lost)
       return () => requiring.delete(lost)

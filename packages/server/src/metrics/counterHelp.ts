@@ -1,6 +1,7 @@
 /** What the node's counters count, by their names in its status. */
 const HELP: Readonly<Record<string, string>> = {
-  leaderChanges: 'Leader changes seen by this node.',
+  leaderChanges: 'New leaders of the cluster that this node has seen.',
+  groupLeaderChanges: 'New leaders that this node has seen, summed over all its Raft groups.',
   turns: 'Turns of the node. Each processes the inputs that have arrived.',
   groupsSettled: 'Raft groups that had work in a turn, summed over all turns.',
   entriesApplied: 'Log entries applied on this node.',

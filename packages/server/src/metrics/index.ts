@@ -20,7 +20,6 @@ export interface ServerMetrics {
 
 /** What the metrics read that is not the node's. */
 export interface MetricSources {
-  readonly leaderChanges: () => number
   /** Events of watches that wait for their connections. */
   readonly pendingEvents: () => number
   /** Large reads and requests that wait their turn. */

@@ -104,8 +104,7 @@ export interface NodeMetrics {
 export function createNodeMetrics(
   registry: Registry,
   node: KvNode,
-  edge: Pick<MetricSources, 'leaderChanges' | 'pendingEvents' | 'queuedLarge'> &
-    Pick<CallMetrics, 'failedWrites'>,
+  edge: Pick<MetricSources, 'pendingEvents' | 'queuedLarge'> & Pick<CallMetrics, 'failedWrites'>,
 ): NodeMetrics {
   const registers = [registry]
   const gauges = READINGS.map(([name, help, read]) => ({ gauge: new Gauge({ name, help, registers }), read }))
@@ -146,11 +145,7 @@ export function createNodeMetrics(
       isLeader.set(flag(status.leader !== 0n && status.leader === node.self))
       queuedLarge.set(edge.queuedLarge())
       pendingEvents.set(edge.pendingEvents())
-      const { mvccKeys: _, ...ofNode } = status.counters
-      const counters: Record<string, number> = {
-        leaderChanges: edge.leaderChanges(),
-        ...ofNode,
-      }
+      const { mvccKeys: _, ...counters } = status.counters
       for (const [name, value] of Object.entries(counters)) {
         let set = counted.get(name)
         if (set === undefined) counted.set(name, (set = metricOf(registry, name)))
