@@ -97,6 +97,7 @@ function leadershipChanged(turn: Turn, group: Group): void {
         group: group.id,
         term: raft.term,
         leader: (nodeOfReplica(group, raft.leader) ?? 0n).toString(16),
+        handover: raft.term === group.handoverTerm,
       })
     }
   }

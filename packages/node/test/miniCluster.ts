@@ -190,6 +190,8 @@ export class MiniNode {
   readonly watched: WatchResponse[] = []
   readonly held: Orders['holds'] = []
   readonly notes: string[] = []
+  /** Of each of the notes. */
+  readonly facts: object[] = []
   /** Where the others are, as the transport was told last. */
   #places: NonNullable<Orders['peers']>['peers'] = []
   readonly log = new Map<GroupId, Entry[]>()
@@ -450,6 +452,7 @@ export class MiniNode {
     for (const { response } of orders.watch) this.watched.push(response)
     this.held.push(...orders.holds)
     for (const { text } of orders.notes) this.notes.push(text)
+    for (const { facts } of orders.notes) this.facts.push(facts)
     this.#wakeAt = orders.again ? this.cluster.now : orders.wakeAt
   }
 

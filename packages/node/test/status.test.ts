@@ -5,7 +5,7 @@ import { statusOf } from '#src/status.js'
 import { leaderNode, metaOf } from '#src/state/membership.js'
 import { MiniCluster, type MiniNode } from './miniCluster.js'
 import { get, leader, put } from './requests.js'
-import { ledByFirst, revisionOf, threeShards } from './threeShards.js'
+import { leadWith, ledByFirst, revisionOf, threeShards } from './threeShards.js'
 
 const FIRST = groupId(1)
 
@@ -50,6 +50,20 @@ t.test('a failover counts as one change of the leader, however many shards there
   const after = statusOf(other.state, () => 0).counters
   t.equal(after['leaderChanges']! - before['leaderChanges']!, 1)
   t.equal(after['groupLeaderChanges']! - before['groupLeaderChanges']!, 4)
+})
+
+t.test('every member can tell a handover from a failover', async t => {
+  const { cluster, leader: old, other, third } = ledByFirst()
+  const follow = (nodes: MiniNode[], isIt: (id: bigint | null) => boolean) =>
+    cluster.until(() => nodes.every(({ state }) => isIt(leaderNode(state.groups.get(groupId(1))!))))
+  const elections = ({ notes, facts }: MiniNode) =>
+    facts.filter((each, at) => notes[at] === 'Leader elected' && 'group' in each && each.group === 1)
+  leadWith(other, 1)
+  follow([old, other, third], id => id === other.id)
+  for (const node of [old, other, third]) t.has(elections(node).at(-1), { handover: true })
+  other.kill()
+  follow([old, third], id => id !== null && id !== other.id)
+  for (const node of [old, third]) t.has(elections(node).at(-1), { handover: false })
 })
 
 const revisionAt = ({ state }: MiniNode): number => statusOf(state, () => 0).header.revision

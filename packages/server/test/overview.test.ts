@@ -42,6 +42,8 @@ t.test('restarts are not counted as changes of leader', async t => {
   elect(0, 7)
   t.equal(events.electionsSince(0), 2)
   t.equal(events.electionsSince(Infinity), 0)
+  events.add('info', 'Leader elected', { group: 1, term: 9, handover: true })
+  t.equal(events.electionsSince(0), 2, 'a handover is planned')
   await events.close()
 })
 

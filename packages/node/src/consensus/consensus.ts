@@ -18,6 +18,8 @@ export function stepGroup(turn: Turn, group: Group, event: RaftEvent): void {
 export function receiveRaft(turn: Turn, from: NodeId, groupId: GroupId, message: Message): void {
   const group = receivedBy(turn, from, groupId, message)
   if (group === null) return
+  if (message.kind === 'timeoutNow') group.handoverTerm = message.term + 1
+  else if (message.kind === 'vote' && message.transfer) group.handoverTerm = message.term
   const taken = message.kind === 'append' ? takenPart(turn, group, message) : message
   if (taken !== null) stepGroup(turn, group, { kind: 'receive', now: turn.now, message: taken })
 }

@@ -69,6 +69,7 @@ export const emptyGroup = (
   ledSince: 0,
   makesWayAt: 0,
   knownLeader: NO_REPLICA,
+  handoverTerm: 0,
   heard: new Map(),
   members: { term: 0, askedUntil: 0 },
   opening: createOpening(),

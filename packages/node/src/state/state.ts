@@ -248,6 +248,8 @@ export interface Group {
   /** A replica that goes keeps the leadership until then; see makeWay. */
   makesWayAt: Millis
   knownLeader: ReplicaId
+  /** The term of the latest election that a leader asked for, to hand the group over. */
+  handoverTerm: Term
 
   // calls
   /** To be proposed at the end of this turn. */

@@ -13,7 +13,7 @@ import { oneZoneShards, shardsText } from './zones.js'
 export interface Facts extends Omit<ClusterReport, 'findings'> {
   /** Null: not known here. */
   readonly plan: ShardPlan | null
-  /** Changes of leader that this member has seen in the last quarter of an hour, in the group that had most. */
+  /** Unplanned changes of leader that this member has seen in the last quarter of an hour, in the group that had most. */
   readonly elections: number
   /** The members that vote in the meta group. Absent or empty: not known here. */
   readonly metaVoters?: readonly string[]

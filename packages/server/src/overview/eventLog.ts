@@ -81,14 +81,17 @@ export class EventLog {
     return json.length <= LIMITS.tellingCharactersMax || limit < 2 ? json : this.asJson(limit >> 1)
   }
 
-  /** Changes of leader since then, in the group that had most. Only this start counts, and not the leader that it found. */
+  /**
+   * Changes of leader since then, in the group that had most. Only this start counts, and not the leader that it found. Handovers
+   * do not count either: restarts and the balancer cause several in a healthy cluster.
+   */
   electionsSince(time: number): number {
     const terms = new Map<unknown, unknown>()
     const changes = new Map<unknown, number>()
     for (const { number, text, facts } of this.#events) {
       if (number < this.#startedAt || text !== 'Leader elected') continue
-      const { group, term } = facts
-      const isChange = terms.has(group) && terms.get(group) !== term
+      const { group, term, handover } = facts
+      const isChange = terms.has(group) && terms.get(group) !== term && handover !== true
       terms.set(group, term)
       if (isChange && number >= time) changes.set(group, (changes.get(group) ?? 0) + 1)
     }
