@@ -1,6 +1,8 @@
 import t from 'tap'
 import { Registry } from 'prom-client'
 import type { GroupStatus, NodeStatus } from '@kvorum/model'
+import { ALL_CALLS } from '#src/metrics/callLabels.js'
+import { createCallMetrics } from '#src/metrics/calls.js'
 import { Durations } from '#src/metrics/durations.js'
 import { createProposalMetrics } from '#src/metrics/proposals.js'
 import { running } from './harness.js'
@@ -72,4 +74,25 @@ t.test('the quota, the version and the alarms as they are now', async t => {
   await has(`${alarm} 1`)
   node.alarms = []
   await has(`${alarm} 0`)
+})
+
+t.test('a write has failed if the server or the client gave up waiting; a read is no write', async t => {
+  const failed = (method: string, code: string, seconds: number, readsOnly = false): number => {
+    const calls = createCallMetrics(new Registry())
+    calls.handled(
+      ALL_CALLS.find(call => call.method === method)!,
+      code,
+      seconds,
+      readsOnly,
+    )
+    return calls.failedWrites()
+  }
+  t.equal(failed('Put', 'UNAVAILABLE', 0), 1)
+  t.equal(failed('Txn', 'UNAVAILABLE', 7), 1)
+  t.equal(failed('Put', 'CANCELLED', 5), 1)
+  t.equal(failed('Put', 'DEADLINE_EXCEEDED', 5), 1)
+  t.equal(failed('Put', 'CANCELLED', 0.001), 0, 'the client did not wait')
+  t.equal(failed('Put', 'NOT_FOUND', 5), 0)
+  t.equal(failed('Range', 'UNAVAILABLE', 7), 0)
+  t.equal(failed('Txn', 'UNAVAILABLE', 7, true), 0)
 })

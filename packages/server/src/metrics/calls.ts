@@ -116,6 +116,7 @@ export function createCallMetrics(registry: Registry): CallMetrics {
   counter('etcd_network_client_grpc_sent_bytes_total', 'Bytes sent to clients.', () => [
     { labels: {}, value: bytes.sent },
   ])
+  let failedWrites = 0
   const versions = new ClientVersions()
   counter('etcd_server_client_requests_total', 'Client requests accepted, by client API version.', () =>
     versions.samples(),
@@ -129,14 +130,14 @@ export function createCallMetrics(registry: Registry): CallMetrics {
       byCode.set(code, (byCode.get(code) ?? 0) + 1)
       const { good, bad } = readsOnly ? reading : durations
       ;(code === 'OK' ? good : bad).observe(seconds)
+      if (wasUnanswered(code, seconds) && isWrite(call) && !readsOnly) failedWrites++
     },
     slow: call => void tallyOf(call).slow++,
     stages: times => stages.observe(times),
     message: (call, direction) => void tallyOf(call)[direction]++,
     received: count => void (bytes.received += count),
     sent: count => void (bytes.sent += count),
-    failedWrites: () =>
-      ALL_CALLS.filter(isWrite).reduce((sum, call) => sum + tallyOf(call).byCode.get('UNAVAILABLE')!, 0),
+    failedWrites: () => failedWrites,
     totals: () => {
       const endedOf = (calls: readonly CallLabels[]): number =>
         calls.reduce((sum, call) => sum + endedCalls(tallyOf(call)), 0)
@@ -153,6 +154,14 @@ const WRITES: ReadonlySet<string> = new Set([
   ...['Put', 'DeleteRange', 'Txn', 'Compact', 'LeaseGrant', 'LeaseRevoke'],
 ])
 const isWrite = ({ method }: CallLabels): boolean => WRITES.has(method)
+
+/** A client that gives up sooner says nothing about the cluster. */
+const GIVEN_UP_SECONDS = 0.5
+
+/** Most clients give up before the server does. */
+const wasUnanswered = (code: string, seconds: number): boolean =>
+  code === 'UNAVAILABLE' ||
+  ((code === 'CANCELLED' || code === 'DEADLINE_EXCEEDED') && seconds >= GIVEN_UP_SECONDS)
 
 const WRITING = ALL_CALLS.filter(isWrite)
 const READING = ALL_CALLS.filter(({ method }) => method === 'Range' || method === 'RangeStream')
