@@ -138,12 +138,13 @@ groups:
           summary: 'The event loop of {{ $labels.instance }} is delayed by {{ $value | humanizeDuration }}'
           description: The process needs more CPU time.
 
+      # One failover fails the writes that are under way. The window is shorter than the wait, so that alone does not fire.
       - alert: KvorumFailedWrites
-        expr: rate(etcd_server_proposals_failed_total{job=~".*kvorum.*"}[15m]) * 900 > 5
+        expr: increase(etcd_server_proposals_failed_total{job=~".*kvorum.*"}[3m]) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} could not answer {{ $value | humanize }} writes in 15 minutes'
+          summary: '{{ $labels.instance }} keeps failing writes: {{ $value | humanize }} in the last 3 minutes'
           description: There was no leader, or no majority answered in time.
 
       - alert: KvorumFewFileDescriptorsLeft

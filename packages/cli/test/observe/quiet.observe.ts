@@ -1,0 +1,42 @@
+import { spawnSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { stringify } from 'yaml'
+import { RULES } from './prometheus.js'
+
+/** Alerts fire for what they describe, and not for ordinary events that look similar. */
+
+/** `series`: a value for each minute. `samples`: the value of `expr` after half an hour, by its labels. */
+function evaluates(
+  t: Test,
+  series: Record<string, string>,
+  expr: string,
+  samples: Record<string, number>,
+): void {
+  const file = join(t.testdir(), 'test.yml')
+  const exp_samples = Object.entries(samples).map(([labels, value]) => ({ labels, value }))
+  const test = {
+    interval: '1m',
+    input_series: Object.entries(series).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [{ expr, eval_time: '30m', exp_samples }],
+  }
+  writeFileSync(file, stringify({ rule_files: [RULES], evaluation_interval: '1m', tests: [test] }))
+  const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' })
+  t.equal(status, 0, stdout + stderr)
+}
+
+/** The alerts that have fired at any time. */
+const FIRED = 'max by (alertname, instance, Remote) (max_over_time(ALERTS{alertstate="firing"}[30m]))'
+
+t.test('the writes that one failover interrupts are no alert', async t =>
+  evaluates(
+    t,
+    {
+      'etcd_server_proposals_failed_total{job="kvorum", instance="once"}': '0x10 200x20',
+      'etcd_server_proposals_failed_total{job="kvorum", instance="always"}': '0+1x30',
+    },
+    FIRED,
+    { '{alertname="KvorumFailedWrites", instance="always"}': 1 },
+  ),
+)
