@@ -123,12 +123,25 @@ groups:
           description: Check its disk, even if the member has repaired the data. Then run `kvorum check`.
 
       - alert: KvorumLinkBroken
-        expr: etcd_network_active_peers{job=~".*kvorum.*"} == 0
+        expr: >-
+          etcd_network_active_peers{job=~".*kvorum.*"} == 0
+          and on (job, Remote) etcd_network_active_peers{job=~".*kvorum.*"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot reach the member {{ $labels.Remote }}'
           description: Another member is relaying their messages. Check the network between the two.
+
+      # For a member that Prometheus no longer scrapes, or can still reach. Otherwise KvorumMemberDown fires.
+      - alert: KvorumMemberUnreachable
+        expr: >-
+          max by (job, Remote) (etcd_network_active_peers{job=~".*kvorum.*"}) == 0
+          unless on (job) up{job=~".*kvorum.*"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'No member of {{ $labels.job }} can reach the member {{ $labels.Remote }}'
+          description: Check that it is running, and check the network to it. If it is gone for good, replace or remove it.
 
       - alert: KvorumBusyProcess
         expr: kvorum_event_loop_delay_seconds{job=~".*kvorum.*", quantile="0.99"} > 0.1

@@ -40,3 +40,23 @@ t.test('the writes that one failover interrupts are no alert', async t =>
     { '{alertname="KvorumFailedWrites", instance="always"}': 1 },
   ),
 )
+
+/** Whether the members a and b are connected to c. */
+const linksToC = (a: number, b: number): Record<string, string> => ({
+  'etcd_network_active_peers{job="kvorum", instance="a", Remote="c"}': `${a}x30`,
+  'etcd_network_active_peers{job="kvorum", instance="b", Remote="c"}': `${b}x30`,
+})
+
+t.test('a link is broken if another member can reach its end', async t =>
+  evaluates(t, linksToC(0, 1), FIRED, { '{alertname="KvorumLinkBroken", instance="a", Remote="c"}': 1 }),
+)
+
+t.test('a member that is down has one alert', async t =>
+  evaluates(t, { ...linksToC(0, 0), 'up{job="kvorum", instance="c"}': '0x30' }, FIRED, {
+    '{alertname="KvorumMemberDown", instance="c"}': 1,
+  }),
+)
+
+t.test('so has one that is no longer scraped', async t =>
+  evaluates(t, linksToC(0, 0), FIRED, { '{alertname="KvorumMemberUnreachable", Remote="c"}': 1 }),
+)
