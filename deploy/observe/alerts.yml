@@ -176,7 +176,8 @@ groups:
           description: Replace the file. The member reloads it automatically.
 
       - alert: KvorumCertificateNotReplaced
-        expr: increase(kvorum_tls_reload_failures_total{job=~".*kvorum.*"}[1h]) > 0
+        expr: kvorum_tls_reload_failing{job=~".*kvorum.*"} == 1
+        for: 1m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot use its new certificate'

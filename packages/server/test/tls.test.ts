@@ -255,6 +255,7 @@ t.test('changed files are taken into use under load, without a failed call; brok
   await eventually(last.serial)
   files.write('moving.key', (await other.issue({ name: 'x', hosts: [] })).key)
   await until(() => warned.some(line => line.includes('does not belong')), 'a warning')
+  t.match(await metrics(server), /kvorum_tls_reload_failing\{side="client"\} 1\n/)
   await eventually(last.serial)
   const next = await files.issue('moving')
   await eventually(next.serial)
@@ -263,6 +264,7 @@ t.test('changed files are taken into use under load, without a failed call; brok
   t.strictSame(failed, [])
   t.match(await metrics(server), /kvorum_tls_reloads_total\{side="client"\} [4-9]\n/)
   t.match(await metrics(server), /kvorum_tls_reload_failures_total\{side="client"\} [1-9]\n/)
+  t.match(await metrics(server), /kvorum_tls_reload_failing\{side="client"\} 0\n/)
 })
 
 t.test('a certificate revoked while the server runs is refused from then on', async t => {

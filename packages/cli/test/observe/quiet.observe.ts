@@ -60,3 +60,17 @@ t.test('a member that is down has one alert', async t =>
 t.test('so has one that is no longer scraped', async t =>
   evaluates(t, linksToC(0, 0), FIRED, { '{alertname="KvorumMemberUnreachable", Remote="c"}': 1 }),
 )
+
+t.test('a certificate that cannot be used is an alert until it is fixed', async t =>
+  evaluates(
+    t,
+    {
+      'kvorum_tls_reload_failures_total{job="kvorum", instance="fixed"}': '0 1x30',
+      'kvorum_tls_reload_failing{job="kvorum", instance="fixed"}': '0 1 0x30',
+      'kvorum_tls_reload_failures_total{job="kvorum", instance="broken"}': '1x30',
+      'kvorum_tls_reload_failing{job="kvorum", instance="broken"}': '1x30',
+    },
+    FIRED,
+    { '{alertname="KvorumCertificateNotReplaced", instance="broken"}': 1 },
+  ),
+)

@@ -23,6 +23,12 @@ export function createTlsMetrics(registry: Registry, status: () => TlsStatus): (
     labelNames,
     registers,
   })
+  const failing = new Gauge({
+    name: 'kvorum_tls_reload_failing',
+    help: 'Whether the certificate files have changed and cannot be used.',
+    labelNames,
+    registers,
+  })
   const failures = new Counter({
     name: 'kvorum_tls_client_failures_total',
     help: 'Failed TLS handshakes with clients.',
@@ -40,6 +46,7 @@ export function createTlsMetrics(registry: Registry, status: () => TlsStatus): (
       notAfter.set({ side }, Math.round(source.notAfter / 1000))
       reloads.inc({ side }, source.reloads)
       failedReloads.inc({ side }, source.failedReloads)
+      failing.set({ side }, source.isReloadFailing ? 1 : 0)
     }
     failures.inc(failedHandshakes)
     plain.set(plainPeerUrls)

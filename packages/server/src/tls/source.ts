@@ -11,6 +11,8 @@ export interface SourceStatus {
   readonly notAfter: number
   readonly reloads: number
   readonly failedReloads: number
+  /** The files as they are now cannot be used. */
+  readonly isReloadFailing: boolean
 }
 
 /**
@@ -60,6 +62,7 @@ export class CertificateSource {
       notAfter: Math.min(this.#material.own.notAfter, this.#material.dial.notAfter),
       reloads: this.#reloads,
       failedReloads: this.#failedReloads,
+      isReloadFailing: this.#complaint !== null,
     }
   }
 
