@@ -107,7 +107,7 @@ function operationCounters({ operations, hub, groups }: NodeState): Record<strin
     mvccTxns: txns,
     mvccCompactedVersions: compactedVersions,
     leases: [...groups.values()].reduce((sum, { machine }) => sum + (machine.shard?.leases.size ?? 0), 0),
-    watchStreams: streams.filter(({ watchers }) => watchers.size > 0).length,
+    watchStreams: streams.length,
     watchers: streams.reduce((sum, { watchers }) => sum + watchers.size, 0),
     slowWatchers: [
       ...hub.shards.values(),

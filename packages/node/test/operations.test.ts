@@ -74,6 +74,9 @@ t.test('watchers are counted', async t => {
     cluster.run(10)
   }
   t.match(countsOf(node), { watchStreams: 2, watchers: 3, slowWatchers: 0 })
+  node.watch(3, { kind: 'progress' })
+  cluster.run(10)
+  t.match(countsOf(node), { watchStreams: 3, watchers: 3 }, 'a stream without watchers is open too')
 })
 
 t.test('a command that is slow to apply is told of, and counted', async t => {
