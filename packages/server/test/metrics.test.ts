@@ -1,9 +1,11 @@
+import { createHistogram } from 'node:perf_hooks'
 import t from 'tap'
 import { Registry } from 'prom-client'
 import type { GroupStatus, NodeStatus } from '@kvorum/model'
 import { ALL_CALLS } from '#src/metrics/callLabels.js'
 import { createCallMetrics } from '#src/metrics/calls.js'
 import { Durations } from '#src/metrics/durations.js'
+import { createProcessMetrics } from '#src/metrics/process.js'
 import { createProposalMetrics } from '#src/metrics/proposals.js'
 import { running } from './harness.js'
 
@@ -95,4 +97,16 @@ t.test('a write has failed if the server or the client gave up waiting; a read i
   t.equal(failed('Put', 'NOT_FOUND', 5), 0)
   t.equal(failed('Range', 'UNAVAILABLE', 7), 0)
   t.equal(failed('Txn', 'UNAVAILABLE', 7, true), 0)
+})
+
+t.test('the interval of the timer that measures the event loop is no delay', async t => {
+  const registry = new Registry()
+  const recorded = Object.assign(createHistogram(), { enable: () => true, disable: () => true })
+  for (const ms of [10, 10, 10, 60]) recorded.record(ms * 1e6)
+  createProcessMetrics(registry, recorded).read()
+  const { values } = await registry.getSingleMetric('kvorum_event_loop_delay_seconds')!.get()
+  t.strictSame(
+    values.map(({ value }) => Math.round(value * 1000)),
+    [0, 50, 50, 50, 50],
+  )
 })

@@ -1,18 +1,17 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { Counter, Gauge, type Registry } from 'prom-client'
+import { loopDelayMs, monitorLoop } from './loopDelay.js'
 
 export interface ProcessMetrics {
   read(): void
   close(): void
 }
 
-const NANOSECONDS = 1e9
 const MICROSECONDS = 1e6
 const QUANTILES = [0.5, 0.9, 0.99, 0.999, 1] as const
 
 /** CPU, memory, descriptors and how late the event loop runs. Of this server alone: nothing is global. */
-export function createProcessMetrics(registry: Registry): ProcessMetrics {
+export function createProcessMetrics(registry: Registry, histogram = monitorLoop()): ProcessMetrics {
   const registers = [registry]
   const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers })
   const cpu = new Counter({
@@ -38,7 +37,6 @@ export function createProcessMetrics(registry: Registry): ProcessMetrics {
     labelNames: ['quantile'],
     registers,
   })
-  const histogram = monitorEventLoopDelay({ resolution: 10 })
   histogram.enable()
   return {
     read: () => {
@@ -53,10 +51,8 @@ export function createProcessMetrics(registry: Registry): ProcessMetrics {
       descriptors.set(open)
       used.set(open)
       virtual.set(virtualBytes())
-      for (const quantile of QUANTILES) {
-        const late = quantile === 1 ? histogram.max : histogram.percentile(quantile * 100)
-        delay.set({ quantile: String(quantile) }, histogram.count === 0 ? 0 : late / NANOSECONDS)
-      }
+      for (const quantile of QUANTILES)
+        delay.set({ quantile: String(quantile) }, loopDelayMs(histogram, quantile * 100) / 1000)
       histogram.reset()
     },
     close: () => {

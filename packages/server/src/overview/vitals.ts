@@ -1,7 +1,8 @@
-import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
+import { performance } from 'node:perf_hooks'
 import type { CallMetrics, CallTotals } from '../metrics/calls.js'
 import type { DiskTimes } from '../metrics/disk.js'
 import { percentileOf } from '../metrics/durations.js'
+import { loopDelayMs, monitorLoop } from '../metrics/loopDelay.js'
 
 /** How busy and how quick this process has been over the last seconds. */
 export interface Vitals {
@@ -25,7 +26,6 @@ const SAMPLE_MS = 1_000
 const WINDOW = 5
 /** Nobody has asked for so long: measuring stops. */
 const IDLE_MS = 60_000
-const NANOS_PER_MS = 1e6
 const NOTHING: Vitals = {
   cpu: 0,
   eventLoopDelayMs: 0,
@@ -39,7 +39,7 @@ const NOTHING: Vitals = {
 export class VitalsMeter {
   readonly #calls: Pick<CallMetrics, 'totals'>
   readonly #disk: Pick<DiskTimes, 'latestWrites'>
-  readonly #delays = monitorEventLoopDelay({ resolution: 10 })
+  readonly #delays = monitorLoop()
   #samples: Sample[] = []
   #late: number[] = []
   #timer: NodeJS.Timeout | null = null
@@ -85,7 +85,8 @@ export class VitalsMeter {
   #sample(): void {
     if (performance.now() - this.#askedAt > IDLE_MS) return this.close()
     this.#samples = [...this.#samples, this.#sampleNow()].slice(-WINDOW)
-    const late = this.#delays.count === 0 ? 0 : this.#delays.percentile(99) / NANOS_PER_MS
+    // In a report, 0 means that nothing has been measured yet.
+    const late = Math.max(1, loopDelayMs(this.#delays, 99))
     this.#late = [...this.#late, late].slice(-WINDOW)
     this.#delays.reset()
   }
