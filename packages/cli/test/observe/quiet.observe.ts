@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { stringify } from 'yaml'
 import { RULES } from './prometheus.js'
@@ -74,3 +74,38 @@ t.test('a certificate that cannot be used is an alert until it is fixed', async 
     { '{alertname="KvorumCertificateNotReplaced", instance="broken"}': 1 },
   ),
 )
+
+function queryOf(title: string): string {
+  const { panels } = JSON.parse(readFileSync(join(dirname(RULES), 'grafana/dashboard.json'), 'utf8')) as {
+    readonly panels: readonly { readonly title: string; readonly targets: readonly { expr: string }[] }[]
+  }
+  const { expr } = panels.find(panel => panel.title.startsWith(title))!.targets[0]!
+  return expr.replaceAll('$job', 'kvorum').replaceAll('$__rate_interval', '4m')
+}
+
+t.test('the dashboard does not show a member as behind because it was scraped earlier', async t => {
+  const member = (instance: string, revisions: string): Record<string, string> => ({
+    [`etcd_debugging_mvcc_current_revision{job="kvorum", instance="${instance}"}`]: revisions,
+    [`etcd_debugging_mvcc_keys_total{job="kvorum", instance="${instance}"}`]: '1x30',
+  })
+  const series = {
+    ...member('early', '0+600x30'),
+    ...member('late', '300+600x30'),
+    ...member('stuck', '300x30'),
+  }
+  evaluates(t, series, `sum by (instance) (${queryOf('Revisions')})`, {
+    '{instance="early"}': 0,
+    '{instance="late"}': 0,
+    '{instance="stuck"}': 29 * 600,
+  })
+})
+
+t.test('the dashboard does not show waiting for a lock as latency', async t => {
+  const bucket = (method: string, le: string): string =>
+    `kvorum_request_duration_seconds_bucket{job="kvorum", instance="a", grpc_method="${method}", le="${le}"}`
+  const series = {
+    ...{ [bucket('Put', '1')]: '0+9x30', [bucket('Put', '+Inf')]: '0+9x30' },
+    ...{ [bucket('Lock', '1')]: '0x30', [bucket('Lock', '+Inf')]: '0+1x30' },
+  }
+  evaluates(t, series, `${queryOf('Requests, slowest')} < bool 1`, { '{instance="a"}': 1 })
+})

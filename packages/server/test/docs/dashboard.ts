@@ -3,8 +3,8 @@ type Shown = readonly [title: string, unit: string, expr: string, legend?: strin
 
 const rate = (metric: string, by = 'instance'): string =>
   `sum by (${by}) (rate(${metric}{JOB}[$__rate_interval]))`
-const p99 = (metric: string): string =>
-  `histogram_quantile(0.99, sum by (instance, le) (rate(${metric}_bucket{JOB}[$__rate_interval])))`
+const p99 = (metric: string, labels = 'JOB'): string =>
+  `histogram_quantile(0.99, sum by (instance, le) (rate(${metric}_bucket{${labels}}[$__rate_interval])))`
 
 /** In the first row. */
 const NUMBERS: readonly Shown[] = [
@@ -21,13 +21,20 @@ const NUMBERS: readonly Shown[] = [
 /** Two in a row, with a line for each member where nothing else is said. */
 const CURVES: readonly Shown[] = [
   ['Requests', 'reqps', rate('grpc_server_handled_total', 'grpc_method'), '{{grpc_method}}'],
-  ['Requests, slowest of a hundred', 's', p99('kvorum_request_duration_seconds')],
+  // Locks and campaigns wait for other clients, for as long as it takes.
+  [
+    'Requests, slowest of a hundred',
+    's',
+    p99('kvorum_request_duration_seconds', 'JOB, grpc_method!~"Lock|Campaign"'),
+  ],
   ['Where requests spend their time', 's', rate('kvorum_request_stage_seconds_sum', 'stage'), '{{stage}}'],
   ['Disk: write and sync', 's', p99('etcd_disk_wal_fsync_duration_seconds')],
+  // Members are scraped at different moments, so each is compared with where the others were a minute ago.
   [
-    'Revisions behind',
+    'Revisions more than a minute behind',
     'short',
-    'scalar(max(etcd_debugging_mvcc_current_revision{JOB})) - etcd_debugging_mvcc_current_revision{JOB}' +
+    'clamp_min(scalar(max(etcd_debugging_mvcc_current_revision{JOB} offset 1m))' +
+      ' - etcd_debugging_mvcc_current_revision{JOB}, 0)' +
       ' and on (instance) etcd_debugging_mvcc_keys_total{JOB} >= 0',
   ],
   ['Changes of leader', 'short', 'increase(etcd_server_leader_changes_seen_total{JOB}[$__rate_interval])'],
