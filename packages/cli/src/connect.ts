@@ -66,7 +66,17 @@ async function explained(error: unknown, options: ConnectOptions): Promise<unkno
   if (code === 'ERR_KV_NOT_CONNECTED') return new KvorumError(code, await diagnose(options), facts)
   if (!/^Deadline exceeded/i.test(error.message)) return error
   const late = `no answer within --command-timeout=${options.requestTimeoutMs}ms`
-  return new KvorumError(code, `${late}; can the servers reach each other? (${error.message})`, facts)
+  return new KvorumError(
+    code,
+    `${late}; can the servers reach each other? (${lateDetail(error.message)})`,
+    facts,
+  )
+}
+
+/** The gRPC library's timings are those of the last attempt, so they seem to contradict --command-timeout. */
+function lateDetail(message: string): string {
+  const address = /remote_addr=([^,]+)/.exec(message)?.[1]
+  return address === undefined ? message : `last asked: ${address}`
 }
 
 async function* explainedStream<Value>(

@@ -1,4 +1,4 @@
-import { createSecureServer } from 'node:http2'
+import { createSecureServer, createServer as createHttp2Server } from 'node:http2'
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import t, { type Test } from 'tap'
 import { certificates } from './certificates.js'
@@ -69,6 +69,16 @@ t.test('a silent server is given up, also in the middle of a handshake', async t
     const argv = ['status', `--endpoints=${scheme}://127.0.0.1:${port}`, '--dial-timeout=200ms']
     t.match(await kvorum(argv), { status: 1, stderr: /: no answer within 200 ms; is the address right/ })
   }
+})
+
+t.test('a timeout names the server, without the timings of the last attempt', async t => {
+  const server = createHttp2Server().on('stream', stream => stream.on('error', () => undefined))
+  const address = `127.0.0.1:${await listening(t, server)}`
+  t.strictSame(await kvorum(['get', 'k', `--endpoints=${address}`, '--command-timeout=1s']), {
+    status: 1,
+    stdout: '',
+    stderr: `Error: no answer within --command-timeout=1000ms; can the servers reach each other? (last asked: ${address})\n`,
+  })
 })
 
 t.test('who is not let in is told why', async t => {
