@@ -210,6 +210,19 @@ t.test('shard plan', async t => {
   t.match((await play('shard plan -w table', { answers: busy })).out, /split at "k" \|.*BYTES_MANY/)
 })
 
+t.test('shard plan names members as shard list does', async t => {
+  const answers = {
+    'etcdserverpb.Cluster/MemberList': { members: [{ ID: '10', name: 'n1' }, { ID: '11' }] },
+    [PLAN]: { steps: [{ kind: 'MOVE', shard: '1', from_id: '10', to_id: '11', reason: 'NODE_DRAINING' }] },
+  }
+  t.equal(
+    (await play('shard plan', { answers })).out,
+    'shard 1: move a replica from n1 to b, because the member is being drained\n',
+  )
+  t.match((await play('shard plan -w table', { answers })).out, /move \| +n1 \| +b \|/)
+  t.notMatch((await play('shard plan -w json', { answers })).out, 'n1', 'JSON is the answer as it came')
+})
+
 t.test('node drain', async t => {
   t.match(await play('node drain b', { answers }), {
     status: 0,

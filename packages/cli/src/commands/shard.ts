@@ -5,7 +5,7 @@ import type { Printer } from '../format/printer.js'
 import { quote } from '../format/quote.js'
 import { ESCAPED_FLAG, givenBytes } from '../keyRange.js'
 import { accepted, rejected } from '../parsed.js'
-import { hex, listShards, memberNamed, nameOf, parseShard } from './shardNames.js'
+import { listShards, memberNamed, memberNames, nameOf, parseShard, type Names } from './shardNames.js'
 import { shardState } from './shardState.js'
 import { defineRootVerb, NO_FLAGS } from './verb.js'
 
@@ -177,14 +177,15 @@ const REASONS: ReadonlyMap<number, string> = new Map([
 
 const reasonText = (reason: number): string => REASONS.get(reason) ?? `of reason ${reason}`
 
-const stepText = (step: pb.ShardStep): string => {
+const stepText = (step: pb.ShardStep, names: Names): string => {
   const { kind, shard, from_id: from, to_id: to, reason, split_at: at } = step
   if (kind === MERGE)
     return `shard ${shard}: merge with shard ${step.merge_right}, because ${reasonText(reason)}`
   if (kind === SPLIT) return `shard ${shard}: split at ${quote(at)}, because ${reasonText(reason)}`
-  const ends = [...(from === 0n ? [] : [`from ${hex(from)}`]), ...(to === 0n ? [] : [`to ${hex(to)}`])].join(
-    ' ',
-  )
+  const ends = [
+    ...(from === 0n ? [] : [`from ${nameOf(names, from)}`]),
+    ...(to === 0n ? [] : [`to ${nameOf(names, to)}`]),
+  ].join(' ')
   const what =
     kind === MOVE
       ? from === 0n
@@ -215,17 +216,21 @@ const plan = defineRootVerb({
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: () => accepted(null),
-  ask: connection => connection.call('kvorum.v1.Shard/Plan', {}),
+  ask: async connection => ({
+    names: await memberNames(connection),
+    ...(await connection.call('kvorum.v1.Shard/Plan', {})),
+  }),
+  json: ({ names: _names, ...response }) => response,
   simple: (out, response) => {
-    for (const step of response.steps) out.line(stepText(step))
+    for (const step of response.steps) out.line(stepText(step, response.names))
     if (response.steps.length === 0) out.line(idleText(response))
   },
-  fields: (out, { replicas, automatic, steps }) => {
+  fields: (out, { replicas, automatic, steps, names }) => {
     out.field('Replicas', replicas)
     out.field('Automatic', automatic)
-    for (const step of steps) out.field('Step', stepText(step))
+    for (const step of steps) out.field('Step', stepText(step, names))
   },
-  table: ({ steps }) => ({
+  table: ({ steps, names }) => ({
     head: ['SHARD', 'STEP', 'FROM', 'TO', 'REASON'],
     rows: steps.map(({ shard, kind, from_id: from, to_id: to, reason, split_at: at, merge_right: right }) => [
       String(shard),
@@ -236,8 +241,8 @@ const plan = defineRootVerb({
           : kind === MOVE
             ? 'move'
             : 'transfer',
-      from === 0n ? '-' : hex(from),
-      to === 0n ? '-' : hex(to),
+      from === 0n ? '-' : nameOf(names, from),
+      to === 0n ? '-' : nameOf(names, to),
       reasonName(reason),
     ]),
   }),

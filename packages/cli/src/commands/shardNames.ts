@@ -38,8 +38,18 @@ export function memberNamed({ nodes }: pb.ListShardsResponse, given: string): bi
   return known.node_id
 }
 
+export interface Names {
+  readonly nodes: readonly Pick<pb.ListShardsResponse['nodes'][number], 'node_id' | 'name'>[]
+}
+
+/** As the member that is asked knows them, so this needs no leader. */
+export async function memberNames(connection: Connection): Promise<Names> {
+  const { members } = await connection.call('etcdserverpb.Cluster/MemberList', { linearizable: false })
+  return { nodes: members.map(({ ID, name }) => ({ node_id: ID, name })) }
+}
+
 /** Names are for people; a member that has not started has none. */
-export const nameOf = ({ nodes }: Pick<pb.ListShardsResponse, 'nodes'>, id: bigint): string => {
+export const nameOf = ({ nodes }: Names, id: bigint): string => {
   const name = nodes.find(({ node_id }) => node_id === id)?.name ?? ''
   return name === '' ? hex(id) : name
 }

@@ -30,6 +30,8 @@ interface Verb<Table extends FlagTable, Prepared, Response extends Answer> {
   /** Beside the header. */
   fields?(out: Printer, response: Response): void
   table?(response: Response): TableRows
+  /** The server's answer alone, if `ask` has added to it. */
+  json?(response: Response): object
 }
 
 const FORMATS: readonly Format[] = ['simple', 'json', 'fields', 'protobuf']
@@ -62,6 +64,7 @@ export const defineVerb = <Table extends FlagTable, Prepared, Response extends A
             printHeaderFields(out, response.header)
             verb.fields?.(out, response)
           },
+          jsonValue: () => verb.json?.(response) ?? response,
           table: () => verb.table?.(response) ?? { head: [], rows: [] },
         })
       }),
