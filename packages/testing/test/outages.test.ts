@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import type { KvorumError } from '@kvorum/client'
+import { op, type KvorumError } from '@kvorum/client'
 import { simulate, type Simulation } from '@kvorum/testing'
 
 /** A wait that is woken reads its keys again. An outage may begin at any moment around that. */
@@ -106,10 +106,54 @@ t.test('a change stream whose history was compacted outlasts an outage that its 
   ),
 )
 
+for (const [server, exactlyOnce, ttl] of [
+  ['with sessions, and its lease survives', true, TTL],
+  ['without sessions, and its lease expires', false, 5],
+] as const)
+  t.test(`takes that wait for jobs outlast an outage ${server}`, t =>
+    outlastsOutage(
+      t,
+      async ({ db, connect }) => {
+        const queue = connect({ exactlyOnce }).queue('q', { ttl })
+        const work = async (): Promise<string> => (await queue.take()).text()
+        const jobs = ['a', 'b'].map(name => op.put(`q/jobs/${name}`, name))
+        return {
+          waiting: async () => (await Promise.all([work(), work()])).sort(),
+          wakeUp: () => db.txn({ success: jobs }, LONG),
+        }
+      },
+      ['a', 'b'],
+    ),
+  )
+
+t.test('a take that is held up by an outage ends at once with its signal or its client', async t => {
+  for (const [at, afterMs] of DELAYS_MS.entries())
+    await simulate({ seed: 1, nodes: 1 }, async ({ db, connect, clock, faults }) => {
+      const [worker, stop] = [connect(), new AbortController()]
+      const queue = worker.queue('q')
+      // The second is left waiting even if the first gets the job.
+      const takes = Promise.allSettled([1, 2].map(() => queue.take({ signal: stop.signal })))
+      await clock.sleep(1_000)
+      clock.timer(afterMs, () => faults.crash('node-1'))
+      db.put('q/jobs/a', '').catch(() => undefined)
+      await clock.sleep(OUTAGE_MS)
+      const stoppedAt = clock.now()
+      if (at % 2 === 0) stop.abort({ code: 'enough' })
+      else await worker.close()
+      const codes = (await takes).flatMap(take => (take.status === 'rejected' ? [take.reason.code] : []))
+      t.strictSame([...new Set(codes), clock.now()], [at % 2 === 0 ? 'enough' : 'ERR_KV_CLOSED', stoppedAt])
+    })
+})
+
 t.test('a wait that begins during an outage fails like any other call', async t => {
   await simulate({ seed: 1, nodes: 1 }, async ({ db, faults }) => {
     faults.crash('node-1')
-    const waits: Promise<unknown>[] = [db.view('k').next(), db.leaders('e').next(), db.barrier('b').passed()]
+    const waits: Promise<unknown>[] = [
+      db.view('k').next(),
+      db.leaders('e').next(),
+      db.barrier('b').passed(),
+      db.queue('q').take(),
+    ]
     await Promise.all(waits.map(wait => t.rejects(wait, { code: 'ERR_KV_NOT_CONNECTED' })))
   })
 })

@@ -16,6 +16,7 @@ import { Job } from './job.js'
 import { OneAtATime } from './oneAtATime.js'
 import { folderOf } from './place.js'
 import { SharedLease, type LeaseUse } from './sharedLease.js'
+import { isOutage, outlast, UNTIL_ANSWERED } from './untilAnswered.js'
 
 export interface QueueOptions {
   /** Seconds until other workers can take this client's jobs if it crashes or loses its connection. Default: 10. */
@@ -61,6 +62,8 @@ export class Queue {
   /** Concurrent calls of `take` share a search, and then each goes for another job. */
   readonly #takes = new OneAtATime()
   #searches = 0
+  /** How many waits for a job have ended. All takes in the line wait along with the first. */
+  #waits = 0
   #found: Found = { search: 0, jobs: [] }
   /** Resolves when the takes since the last search have their jobs, or have failed. */
   #claimed: Promise<void> = Promise.resolve()
@@ -104,11 +107,19 @@ export class Queue {
   }
 
   /**
-   * Takes the oldest available job, waiting until there is one. If it rejects while it is claiming a job, that job is
-   * returned to the queue in the background.
+   * Takes the oldest available job, waiting until there is one. It can fail like any call at first; once it is waiting,
+   * it outlasts any outage. If it rejects while it is claiming a job, that job is returned to the queue in the background.
    */
   async take(options: { readonly signal?: AbortSignal } = {}): Promise<Job> {
     checkNames('wait', options)
+    const waits = this.#waits
+    const hasWaited = (): boolean => this.#waits > waits
+    // A bid that fails is withdrawn, so the next one cannot leave this take with two jobs.
+    const willPass = (error: unknown): boolean => hasWaited() && (isOutage(error) || isLeaseGone(error))
+    return outlast(this.#db, () => this.#take(options, hasWaited), options.signal, willPass)
+  }
+
+  async #take(options: Wait, hasWaited: () => boolean): Promise<Job> {
     const contention = new Contention(this.#db)
     for (;;) {
       const [searched, queuedAt] = [this.#searches, this.#db.clock.now()]
@@ -116,7 +127,7 @@ export class Queue {
         contention.wasIdleSince(queuedAt)
         // An earlier search would not know of jobs that were released before this call.
         const isFound = this.#found.search > searched && this.#found.jobs.length > 0
-        if (!isFound) this.#found = await this.#untilFound(contention, options)
+        if (!isFound) this.#found = await this.#untilFound(contention, options, hasWaited)
         return { claiming: this.#claimNext(options) }
       }, options.signal)
       const job = await claiming
@@ -125,16 +136,17 @@ export class Queue {
     }
   }
 
-  async #untilFound(contention: Contention, wait: Wait): Promise<Found> {
+  async #untilFound(contention: Contention, wait: Wait, hasWaited: () => boolean): Promise<Found> {
     // Until then their jobs would look free.
     await unlessAborted(this.#claimed, wait.signal)
     for (let wasWoken = false; ; wasWoken = !wasWoken) {
       const search = ++this.#searches
-      const taken = await this.#db.range({ prefix: this.#taken }, { ...wait, keysOnly: true })
+      const call = hasWaited() ? { ...wait, ...UNTIL_ANSWERED } : wait
+      const taken = await this.#db.range({ prefix: this.#taken }, { ...call, keysOnly: true })
       const names = new Set(taken.entries.map(({ key }) => idOf(key, this.#taken)))
       const isFree = (key: Uint8Array): boolean => !names.has(idOf(key, this.#jobs))
       const wanted = Math.min(this.#takes.size, TAKES_MAX) + this.#width - 1
-      const jobs = await this.#backlog.free(isFree, names.size, wanted, wait)
+      const jobs = await this.#backlog.free(isFree, names.size, wanted, call)
       if (jobs.length > 0) return { search, jobs }
       if (wasWoken) await contention.pause(wait.signal)
       else await contention.whileIdle(this.#untilOffered(taken.revision + 1, wait.signal))
@@ -153,7 +165,9 @@ export class Queue {
         deletes.some(event => !isOfJob(event) && !finished.has(idOf(event.entry.key, this.#taken)))
       )
     }
-    return nextChange(this.#db, { prefix: this.#folder }, from, signal, undefined, offers)
+    return nextChange(this.#db, { prefix: this.#folder }, from, signal, undefined, offers).finally(
+      () => this.#waits++,
+    )
   }
 
   /** Releases all unfinished jobs that were taken through this object, and aborts their signals. */
@@ -208,5 +222,8 @@ export class Queue {
 async function withdraw(bid: Bid, placing: Promise<number>): Promise<void> {
   if (await placing.then(place => place >= 0, isIndeterminate)) await bid.withdraw()
 }
+
+const isLeaseGone = (error: unknown): boolean =>
+  error instanceof KvorumError && error.code === 'ERR_KV_LEASE_NOT_FOUND'
 
 const idOf = (key: Uint8Array, folder: Uint8Array): string => toKeyString(key.subarray(folder.length))
