@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { op, type KvorumError } from '@kvorum/client'
+import { KvorumError, op } from '@kvorum/client'
 import { simulate, type Simulation } from '@kvorum/testing'
 
 /** A wait that is woken reads its keys again. An outage may begin at any moment around that. */
@@ -143,6 +143,74 @@ t.test('a take that is held up by an outage ends at once with its signal or its 
       const codes = (await takes).flatMap(take => (take.status === 'rejected' ? [take.reason.code] : []))
       t.strictSame([...new Set(codes), clock.now()], [at % 2 === 0 ? 'enough' : 'ERR_KV_CLOSED', stoppedAt])
     })
+})
+
+t.test('a change stream outlasts an outage while it saves its position', t =>
+  outlastsOutage(
+    t,
+    async ({ connect }) => {
+      const stream = connect({ exactlyOnce: false }).changeStream('s', 'k', { ttl: TTL })
+      const batch = (await stream[Symbol.asyncIterator]().next()).value!
+      return { waiting: () => batch.done() }
+    },
+    undefined,
+  ),
+)
+
+t.test('a change stream that takes over outlasts an outage', t =>
+  outlastsOutage(
+    t,
+    async ({ db, connect, clock }) => {
+      const { key } = await db.lock('s/consumer', { ttl: TTL })
+      const stream = connect().changeStream('s', 'k', { ttl: TTL, begin: 'now' })
+      return {
+        waiting: async () => (await stream[Symbol.asyncIterator]().next()).value?.kind,
+        wakeUp: async () => {
+          await db.delete(key, LONG)
+          await clock.sleep(OUTAGE_MS + 5_000)
+          await db.put('k', '')
+        },
+      }
+    },
+    'changes',
+  ),
+)
+
+for (const [end, expected] of [
+  ['signal', 'ERR_KV_ENOUGH'],
+  ['client', 'ERR_KV_CLOSED'],
+  ['lease', 'ERR_KV_LEASE_LOST'],
+] as const)
+  t.test(`a save that is held up by an outage ends with its ${end}`, async t => {
+    await simulate({ seed: 1, nodes: 1 }, async ({ db, clock, faults }) => {
+      const stop = new AbortController()
+      const batches = db.changeStream('s', 'k', { ttl: TTL, signal: stop.signal })[Symbol.asyncIterator]()
+      const batch = (await batches.next()).value!
+      // The first attempt gets no response.
+      faults.isolate('node-1')
+      const saving = batch.done().catch((error: unknown) => error)
+      await clock.sleep(1_000)
+      faults.crash('node-1')
+      faults.reconnect('node-1')
+      await clock.sleep(OUTAGE_MS)
+      const stoppedAt = clock.now()
+      if (end === 'signal') stop.abort(new KvorumError('ERR_KV_ENOUGH', 'enough'))
+      if (end === 'client') await db.close()
+      t.match(await saving, { code: expected, outcome: 'unknown' })
+      await batches.return()
+      if (end !== 'lease') t.ok(clock.now() - stoppedAt <= 1_000)
+    })
+  })
+
+t.test('a batch can still be marked as done after the signal of its stream', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db }) => {
+    const stop = new AbortController()
+    const stream = db.changeStream('s', 'k', { signal: stop.signal })
+    const batch = (await stream[Symbol.asyncIterator]().next()).value!
+    stop.abort()
+    await batch.done()
+    t.equal(await stream.position(), batch.revision)
+  })
 })
 
 t.test('a wait that begins during an outage fails like any other call', async t => {

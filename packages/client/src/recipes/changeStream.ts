@@ -8,8 +8,8 @@ import { oneOf } from '../operations.js'
 import { checkNames } from '../optionNames.js'
 import type { WatchBatch, WatchEvent } from '../watch.js'
 import { takeLock, type Lock, type LockOptions } from './lock.js'
-import { again, folderOf } from './place.js'
-import { UNTIL_ANSWERED } from './untilAnswered.js'
+import { again, folderOf, leave } from './place.js'
+import { outlast, UNTIL_ANSWERED } from './untilAnswered.js'
 import { untilClosed } from './untilClosed.js'
 
 export interface ChangeStreamOptions {
@@ -77,7 +77,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     try {
       const db = this.#db.fenced(lock)
       if (revision === null) await again(this.#db, () => db.delete(this.#position), signal)
-      else await this.#save(lock, revision)
+      else await this.#save(lock, revision, lock.signal)
     } finally {
       await lock.release()
     }
@@ -93,6 +93,7 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     const reading: Reading = {
       lock,
       signal,
+      isOver: false,
       handedOut: 0,
       marked: 0,
       done: 0,
@@ -100,11 +101,13 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
       saving: Promise.resolve(),
     }
     try {
-      let done = await this.position()
+      const call = { signal, ...UNTIL_ANSWERED }
+      const { entries, revision } = await this.#db.range(this.#position, call)
+      let done = entries[0] === undefined ? null : revisionIn(entries[0])
       if (done === null && (this.#options.begin === 'now' || this.#options.only === 'delete')) {
-        done = (await this.#db.range(this.#position, { signal })).revision
+        done = revision
         // From here on nothing is left out, even if this process ends before the first change.
-        reading.savedAt = await this.#save(lock, done)
+        reading.savedAt = await outlast(this.#db, () => this.#save(lock, revision, signal), signal)
       }
       for (;;) {
         try {
@@ -119,9 +122,11 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
         }
       }
     } finally {
-      unlink()
+      reading.isOver = true
       await reading.saving
-      await lock.release().catch(() => undefined)
+      unlink()
+      if (signal.aborted) await leave(this.#db, lock.release())
+      else await lock.release().catch(() => undefined)
     }
   }
 
@@ -176,10 +181,15 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   /** Saves one position at a time: concurrent writes could be applied in any order, and move it back. */
   #done(reading: Reading, revision: number): Promise<void> {
     reading.marked = Math.max(reading.marked, revision)
+    const { lock, signal } = reading
+    // A program that is shutting down may still finish its batch. Nothing could end a wait then, so it is an ordinary call.
+    const isLate = reading.isOver || signal.aborted
     const saved = reading.saving.then(async () => {
       if (revision <= reading.done) return
       const { marked } = reading
-      reading.savedAt = await this.#save(reading.lock, marked)
+      reading.savedAt = await (isLate
+        ? this.#save(lock, marked, lock.signal)
+        : outlast(this.#db, () => this.#save(lock, marked, signal), signal))
       reading.done = marked
     })
     reading.saving = saved.catch(() => undefined)
@@ -191,9 +201,10 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   }
 
   /** Returns the revision of that write. */
-  async #save(lock: Lock, revision: number): Promise<number> {
+  async #save(lock: Lock, revision: number, signal: AbortSignal): Promise<number> {
     const db = this.#db.fenced(lock)
-    return (await again(this.#db, () => db.put(this.#position, String(revision)), lock.signal)).revision
+    return (await again(this.#db, () => db.put(this.#position, String(revision), { signal }), signal))
+      .revision
   }
 }
 
@@ -201,6 +212,8 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
 interface Reading {
   readonly lock: Lock
   readonly signal: AbortSignal
+  /** Its loop has ended. */
+  isOver: boolean
   /** The revision of the last batch that it got. */
   handedOut: number
   /** The highest revision that was marked as done, and the highest that has been saved. */
@@ -245,8 +258,8 @@ export class ChangeBatch implements WatchBatch {
 
   /**
    * Marks this batch and all earlier ones as processed, so that they are not delivered again. Has no effect on a `keys`
-   * batch: a listing counts as processed only with its `lastKeys` batch. Rejects with ERR_KV_LOCK_LOST or
-   * ERR_KV_LEASE_LOST if another process may have taken over.
+   * batch: a listing counts as processed only with its `lastKeys` batch. During an outage it waits, until the stream's
+   * signal is aborted. Rejects with ERR_KV_LOCK_LOST or ERR_KV_LEASE_LOST if another process may have taken over.
    */
   done(): Promise<void> {
     return this.#done()

@@ -54,7 +54,7 @@ export async function takePlace(
     await turn(place, signal)
     return place
   } catch (error) {
-    await leave(db, lease)
+    await leave(db, revoke(lease))
     throw error
   } finally {
     unlink()
@@ -67,12 +67,10 @@ export function confirmPlace({ key, revision }: Place, found: Entry | null): voi
 }
 
 /** A slow revocation goes on in the background. If it fails, the lease expires. */
-function leave(db: Keyspace, lease: Lease): Promise<void> {
+export function leave(db: Keyspace, revoking: Promise<void>): Promise<void> {
   return new Promise(resolve => {
     const cancel = db.clock.timer(LEAVE_MS, resolve)
-    void revoke(lease)
-      .then(resolve, () => resolve())
-      .finally(cancel)
+    void revoking.then(resolve, () => resolve()).finally(cancel)
   })
 }
 
