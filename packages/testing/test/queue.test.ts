@@ -109,6 +109,22 @@ t.test('a job that is deleted as it is claimed leaves no claim behind', async t 
   })
 })
 
+t.test('a take does not return a job whose lease ran out while it was being claimed', async t => {
+  await simulate(ONE_NODE, async ({ db, connect, clock, faults }) => {
+    await fill(db, 2)
+    intercept(t, db, async send => {
+      const result = await send()
+      faults.crash('node-1')
+      await clock.sleep(10_000)
+      faults.heal()
+      await clock.sleep(10_000)
+      t.equal((await connect().queue('q').take()).text(), '0')
+      return result
+    })
+    t.equal((await db.queue('q', { ttl: 5 }).take()).text(), '1')
+  })
+})
+
 t.test('a job leaves alone the claim of another worker, as after a restore', async t => {
   await simulate(ONE_NODE, async ({ db }) => {
     await fill(db, 1)

@@ -205,7 +205,8 @@ export class Queue {
       const won = candidates[place]
       // Null if somebody has deleted it by hand.
       const entry = won === undefined ? null : await this.#db.get(won.job, wait)
-      if (entry !== null)
+      // The lease may have run out in the meantime, and another worker may have the job by now.
+      if (entry !== null && !lease.signal.aborted)
         job = new Job(this.#db, entry, { key: won!.claim, token: bid.token, lease, end: use.end })
       return job
     } finally {
