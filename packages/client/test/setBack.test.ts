@@ -121,9 +121,9 @@ t.test('a change stream lists the keys again, and saves the lower positions', as
     return { header: { revision: cluster.revision }, kvs: found ?? [] }
   })
   server.unary('etcdserverpb.KV/Txn', ({ success: [operation] }) => {
-    const { key, value } = operation!.request_put!
+    const { key, value } = (operation!.request_txn?.success[0] ?? operation!).request_put!
     if (String(key) === 's/position') saved.push(String(value))
-    return { header: { revision: 2 }, succeeded: true, responses: [{ response_put: {} }] }
+    return { header: { revision: 2 }, succeeded: true, responses: [{ response_txn: { succeeded: true } }] }
   })
   const batches = db.changeStream('s', { prefix: 'k/' })[Symbol.asyncIterator]()
   await (await batches.next()).value!.done()

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { json, type ChangeBatch, type KvorumClient } from '@kvorum/client'
+import { json, type ChangeBatch, type KvorumClient, KvorumError, type Lock } from '@kvorum/client'
 import { simulate } from '@kvorum/testing'
 
 const ONE_NODE = { seed: 1, nodes: 1 }
@@ -90,6 +90,31 @@ t.test('concurrent calls of done never move the position of a change stream back
       [...positions].sort((a, b) => a - b),
     )
     t.equal(positions.at(-1), newestFirst[0]!.revision)
+  })
+})
+
+t.test('a save that arrives late does not move the position of a change stream back', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const batches = await readChanges(db, 2)
+    const [first, second] = [(await batches.next()).value!, (await batches.next()).value!]
+    const late: (() => Promise<unknown>)[] = []
+    const fenced = db.fenced.bind(db)
+    t.capture(db, 'fenced', (lock: Lock) => {
+      const keyspace = fenced(lock)
+      for (const name of ['put', 'txn'] as const) {
+        const write = keyspace[name].bind(keyspace) as (...args: unknown[]) => Promise<unknown>
+        t.capture(keyspace, name, (...args: unknown[]) => {
+          if (late.length > 0) return write(...args)
+          late.push(() => write(...args))
+          return Promise.reject(new KvorumError('ERR_KV_UNAVAILABLE', 'no response', { outcome: 'unknown' }))
+        })
+      }
+      return keyspace
+    })
+    await first.done()
+    await second.done()
+    await late[0]!()
+    t.equal((await db.get('s/position'))?.text(), `${second.revision}`)
   })
 })
 

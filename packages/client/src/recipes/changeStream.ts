@@ -6,6 +6,7 @@ import type { Keyspace } from '../keyspace.js'
 import { linkSignals } from '../linkedSignal.js'
 import { oneOf } from '../operations.js'
 import { checkNames } from '../optionNames.js'
+import { compare, op } from '../txn.js'
 import type { WatchBatch, WatchEvent } from '../watch.js'
 import { takeLock, type Lock, type LockOptions } from './lock.js'
 import { again, folderOf, leave } from './place.js'
@@ -186,10 +187,10 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     const isLate = reading.isOver || signal.aborted
     const saved = reading.saving.then(async () => {
       if (revision <= reading.done) return
-      const { marked } = reading
+      const { marked, savedAt } = reading
       reading.savedAt = await (isLate
-        ? this.#save(lock, marked, lock.signal)
-        : outlast(this.#db, () => this.#save(lock, marked, signal), signal))
+        ? this.#save(lock, marked, lock.signal, savedAt)
+        : outlast(this.#db, () => this.#save(lock, marked, signal, savedAt), signal))
       reading.done = marked
     })
     reading.saving = saved.catch(() => undefined)
@@ -200,11 +201,19 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
     return Buffer.compare(key.subarray(0, this.#folder.length), this.#folder) === 0
   }
 
-  /** Returns the revision of that write. */
-  async #save(lock: Lock, revision: number, signal: AbortSignal): Promise<number> {
+  /**
+   * Returns the revision of that write. It compares the last change, so that an attempt that arrives late cannot undo a newer
+   * position. `savedAt`: the revision of the last save under this lock, if there was one.
+   */
+  #save(lock: Lock, revision: number, signal: AbortSignal, savedAt = 0): Promise<number> {
     const db = this.#db.fenced(lock)
-    return (await again(this.#db, () => db.put(this.#position, String(revision), { signal }), signal))
-      .revision
+    const success = [op.put(this.#position, String(revision))]
+    const write = async (seen: number): Promise<number> => {
+      const compares = [compare.mod({ key: this.#position }, '<', seen + 1)]
+      const result = await db.txn({ compares, success }, { signal })
+      return result.succeeded ? result.revision : write(result.revision)
+    }
+    return again(this.#db, () => write(Math.max(savedAt, lock.revision)), signal)
   }
 }
 
