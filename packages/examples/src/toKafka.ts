@@ -40,9 +40,12 @@ export async function toKafka(
   }
 }
 
-/** An outage ends the stream in every process, including those that were waiting to take over. */
+/**
+ * A long outage ends the stream in every process, including those that were waiting to take over. After a write without a response,
+ * the error that tells of the outage is the cause.
+ */
 const isOutage = (error: unknown): boolean =>
-  error instanceof KvorumError && (error.retryable || LOST.has(error.code))
+  error instanceof KvorumError && (error.retryable || LOST.has(error.code) || isOutage(error.cause))
 
 const LOST: ReadonlySet<string> = new Set(['ERR_KV_LEASE_LOST', 'ERR_KV_LEASE_NOT_FOUND', 'ERR_KV_LOCK_LOST'])
 

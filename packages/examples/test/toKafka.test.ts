@@ -103,3 +103,20 @@ t.test('the feed resumes after an outage that outlasts its lease, and ends with 
     await running
   })
 })
+
+t.test('the feed outlasts an outage that leaves its first request in doubt', async t => {
+  await simulate({ seed: 7, nodes: 1 }, async ({ db, connect, clock, faults }) => {
+    const topic = new Topic()
+    await db.put('orders/1', 'a')
+    const feeder = connect()
+    const { signal } = new AbortController()
+    faults.pause('node-1')
+    const running = toKafka(feeder, topic, { prefix: 'orders/', topic: TOPIC, signal })
+    clock.timer(1_000, () => faults.crash('node-1'))
+    clock.timer(30_000, () => faults.heal())
+    await Promise.race([running, clock.sleep(40_000)])
+    t.ok(topic.has('orders/1', 'a'))
+    await feeder.close()
+    await running
+  })
+})
