@@ -199,7 +199,7 @@ t.test('the doctor knows the whole cluster, and names the worst first', async t 
     { code: 'memberSilent', severity: 'critical', text: /survives the loss of no other member/ },
   ])
   t.match(diagnose(facts([first, member('2', null), member('3', null)])), [
-    { text: /nothing can be written/ },
+    { text: /nothing can be written/, next: /kvorum recover/ },
     {},
   ])
   const split = { kind: 'split', group: 4, at: new Uint8Array(1), reason: 'requestsMany' }
@@ -225,6 +225,25 @@ t.test('the doctor counts the losses that the weakest shard survives', async t =
   t.match(found('12345'), [{ severity: 'warning', text: /survives the loss of 1 more/ }])
   t.match(found('123', '345'), [{ severity: 'critical', text: /survives the loss of no other member/ }])
   t.match(found('1', '5'), [{ severity: 'critical', text: /shard 2 cannot be written/ }])
+})
+
+t.test('a member that was added and never started does not count towards a majority', async t => {
+  const members = [...THREE.slice(0, 2), member('3', null), { ...member('4', null), name: '' }]
+  const shards = [{ id: 1, replicas: '1234'.split('') } as never]
+  t.match(diagnose(facts(members, { shards, metaVoters: '123'.split('') })), [
+    {
+      member: 'n3',
+      severity: 'critical',
+      text: /survives the loss of no other member/,
+      next: /member replace n3/,
+    },
+    { member: '4', severity: 'warning', text: /has not started yet/, next: /member remove 4$/ },
+  ])
+  t.match(
+    diagnose(facts(members, { shards, metaVoters: '1234'.split('') })),
+    [{ text: /nothing can be written/ }],
+    'unless it votes',
+  )
 })
 
 t.test('with more than five members, the doctor counts those that vote in the meta group', async t => {

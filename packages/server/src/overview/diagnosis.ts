@@ -73,13 +73,20 @@ function isBehindBrokenLink({ id }: MemberOverview, { members, answeredBy }: Fac
 const isRunning = (member: MemberOverview, facts: Facts): boolean =>
   member.report !== null || member.isOlder === true || isBehindBrokenLink(member, facts)
 
+/** It was added, and has no name until its first start. Its replicas get a vote only once they have the data. */
+const isUnstarted = (member: MemberOverview, facts: Facts): boolean =>
+  member.name === '' && !isRunning(member, facts) && facts.metaVoters?.includes(member.id) !== true
+
 /** How many more voters may be lost, and what that means. Negative: a majority is lost already. */
 function margin(facts: Facts): { readonly spare: number; readonly text: string } {
   const { members, shards, metaVoters = [] } = facts
+  const unstarted = members.filter(member => isUnstarted(member, facts)).map(({ id }) => id)
   const voters = members.filter(({ isLearner }) => !isLearner)
   const running = new Set(voters.filter(voter => isRunning(voter, facts)).map(({ id }) => id))
-  const spareOf = (ids: readonly string[]): number =>
-    ids.filter(id => running.has(id)).length - Math.floor(ids.length / 2) - 1
+  const spareOf = (ids: readonly string[]): number => {
+    const voting = ids.filter(id => !unstarted.includes(id))
+    return voting.filter(id => running.has(id)).length - Math.floor(voting.length / 2) - 1
+  }
   const ofCluster = spareOf(metaVoters.length > 0 ? metaVoters : voters.map(({ id }) => id))
   if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority, nothing can be written' }
   const spare = shards.reduce((least, { replicas }) => Math.min(least, spareOf(replicas)), ofCluster)
@@ -95,13 +102,22 @@ function margin(facts: Facts): { readonly spare: number; readonly text: string }
 
 function silent(member: MemberOverview, facts: Facts): About[] {
   if (isRunning(member, facts)) return []
+  if (isUnstarted(member, facts))
+    return warning(
+      'memberSilent',
+      'It was added to the cluster, but has not started yet.',
+      `Start it, or remove it: kvorum member remove ${member.id}`,
+    )
   const { spare, text: rest } = margin(facts)
   return [
     {
       code: 'memberSilent',
       severity: spare <= 0 ? 'critical' : 'warning',
       text: `It does not answer: ${member.silence}. ${rest}.`,
-      next: `Start it again. If its disk is lost: kvorum member replace ${nameOf(member)}`,
+      next:
+        spare < 0
+          ? 'Start it again. If too many disks are lost to get a majority back: kvorum recover --help'
+          : `Start it again. If its disk is lost: kvorum member replace ${nameOf(member)}`,
     },
   ]
 }
