@@ -374,6 +374,8 @@ export const LIMITS = {
   /** TLS handshakes under way on a client listener and on a peer listener; beyond it the oldest is given up. */
   handshakesMax: 1_024,
   peerHandshakesMax: 256,
+  /** Rejected peer connections that are remembered, so that they are not logged again at once. Any host can add some. */
+  strangerProblemsMax: 1_024,
   /** Client connections of one node, and calls open on one of them. */
   connectionsMax: 20_000,
   /** Of those, from one remote address: no single machine takes all places. */

@@ -234,5 +234,7 @@ export const remoteOf = (socket: Partial<Pick<Socket, 'remoteAddress' | 'remoteP
 /** The library's reason without its source lines. */
 export function describe(error: Error): string {
   const { reason, code, message } = error as Error & { reason?: string; code?: string }
+  if (reason === 'wrong version number')
+    return `the other side does not use TLS (${reason}): check for http and https in the URLs`
   return reason ?? (code === undefined ? message : `${message} (${code})`).split('\n', 1)[0]!.slice(0, 200)
 }

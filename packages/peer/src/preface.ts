@@ -53,8 +53,14 @@ export function encodePreface(preface: Preface): Buffer {
   return out
 }
 
+const TLS_HANDSHAKE = 0x16
+
 /** Null while more bytes are needed; throws MalformedError at the first byte that is wrong. */
 export function decodePreface(bytes: Buffer): Preface | null {
+  if (bytes[0] === TLS_HANDSHAKE)
+    throw new MalformedError(
+      'the other side uses TLS, but this port does not: check for http and https in the URLs',
+    )
   const seen = Math.min(bytes.length, MAGIC.length)
   if (!bytes.subarray(0, seen).equals(MAGIC.subarray(0, seen)))
     throw new MalformedError('not a kvorum peer, or an incompatible version')

@@ -229,6 +229,14 @@ t.test('what listens there is not a peer', async t => {
   t.equal(a.events.count('refused'), 0, 'and it is no refusal')
 })
 
+t.test('a peer that dials with TLS is recognised', async t => {
+  const [, b] = await startPair(t)
+  const raw = dialRaw(t, b.address)
+  raw.socket.write(Buffer.of(0x16, 3, 1))
+  await until('turned away', () => raw.closed())
+  t.match(b.events.problems(), [/^the other side uses TLS, but this port does not/])
+})
+
 t.test('garbage on the port', async t => {
   const [a, b] = await startPair(t)
   const garbage = [

@@ -150,6 +150,7 @@ t.test('no TLS at all', async t => {
   wire.socket.write(Buffer.alloc(64))
   await until(wire.closed, 'the end')
   t.equal(a.events.strangers.length, 1)
+  t.match(JSON.stringify(a.events.strangers), 'the other side does not use TLS')
 })
 
 t.test('allowed common names and hosts rule instead of the hosts of the member', async t => {

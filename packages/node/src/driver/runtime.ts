@@ -42,6 +42,7 @@ import { answersOf, joinFetches } from './jointFetch.js'
 import type { ClockPort, LogPort, NodeLogger, StorePort, TransportPort } from './ports.js'
 import { Rounds } from './rounds.js'
 import { addTimes, endTimes, type Reply } from './stageTimes.js'
+import { createStrangerLog } from './strangerLog.js'
 import { TurnMeter } from './turnMeter.js'
 import { TurnPace } from './turnPace.js'
 import { Views } from './views.js'
@@ -301,8 +302,7 @@ export class NodeRuntime implements KvNode {
       onDropped: (node, parcels) => this.#put({ kind: 'dropped', node, parcels }),
       onRefused: (node, reason) => this.#put({ kind: 'peerRefused', node, reason }),
       onJoin: request => this.#join(request),
-      onStranger: (remote, problem) =>
-        this.#options.logger.warn({ remote, problem }, 'A peer connection was rejected'),
+      onStranger: createStrangerLog(this.#options.logger, () => this.#options.clock.monotonic()),
     }
   }
 
