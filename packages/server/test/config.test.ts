@@ -256,6 +256,7 @@ t.test('environment: under flags, our names over etcd names, unknown ones are to
     'ETCD_NAME is ignored because KVORUM_NAME is set.',
     'The environment variable ETCD_SPACE is unknown and has no effect.',
   ])
+  t.strictSame(run([], { environment: { KVORUM_ENDPOINTS: '127.0.0.1:2379' } }).warnings, [])
   const flagged = run(['--log-level=error'], { environment: { ETCD_LOG_LEVEL: 'warn' } })
   t.equal(flagged.config.logLevel, 'error')
   t.match(flagged.warnings, [/variable for --log-level is ignored, because the flag is set/])

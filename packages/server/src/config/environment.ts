@@ -31,14 +31,17 @@ export function readEnvironment(
   return accepted({ settings: given.texts, warnings: [...warnings, ...unknownVariables(environment)] })
 }
 
-/** Those of the settings, and what tells an etcd to run on a processor that it is not tested on. */
+/** The variables of the flags, and the one that lets etcd run on an unsupported processor. */
 const VARIABLES = [
   'ETCD_UNSUPPORTED_ARCH',
   ...PREFIXES.flatMap(prefix => KNOWN_NAMES.map(name => variableOf(prefix, name))),
 ]
 
+/** Operators keep these set for the other commands. Those for TLS are not listed: they may be a mistake for the server's. */
+const OF_THE_COMMAND = ['KVORUM_ENDPOINTS', 'KVORUM_USER', 'KVORUM_PASSWORD']
+
 function unknownVariables(environment: Environment): string[] {
-  const known = new Set(VARIABLES)
+  const known = new Set([...VARIABLES, ...OF_THE_COMMAND])
   return Object.keys(environment)
     .filter(variable => /^(KVORUM|ETCD)_/.test(variable) && !known.has(variable))
     .sort()
