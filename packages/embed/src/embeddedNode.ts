@@ -140,7 +140,7 @@ export class EmbeddedNode {
 
   async #close(): Promise<void> {
     try {
-      await this.db.close().finally(() => this.#stop())
+      await this.#shutDown()
       if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
     } catch (error) {
       this.#failure ??= new KvorumError(
@@ -151,6 +151,14 @@ export class EmbeddedNode {
     } finally {
       if (this.#failure === null) this.#tellClosed()
       else this.#tellFailed(this.#failure)
+    }
+  }
+
+  async #shutDown(): Promise<void> {
+    try {
+      await this.db.close()
+    } finally {
+      await this.#stop()
     }
   }
 
