@@ -228,6 +228,18 @@ t.test('leaders ends without an error when the client is closed', async t => {
   })
 })
 
+t.test('of the values that wait behind a failed proclaim, the last one wins', async t => {
+  for (const seed of [1, 2, 3]) {
+    await simulate({ seed, nodes: 1 }, async ({ db, faults }) => {
+      const leadership = await db.campaign('e', 'first', { ttl: 600 })
+      faults.crash('node-1')
+      const failing = leadership.proclaim('a').catch(() => faults.heal())
+      await Promise.all([failing, ...['b', 'c', 'd'].map(value => leadership.proclaim(value))])
+      t.equal((await db.leader('e'))?.text(), 'd')
+    })
+  }
+})
+
 t.test('a lock is released even if the connection is lost during the release', async t => {
   await simulate(ONE_NODE, async ({ db, faults }) => {
     let failures = 0

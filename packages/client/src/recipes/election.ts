@@ -4,6 +4,7 @@ import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
+import { unlessAborted } from '../linkedSignal.js'
 import { checkNames } from '../optionNames.js'
 import type { CallOptions } from '../options.js'
 import { compare, op, type Operation } from '../txn.js'
@@ -21,6 +22,11 @@ export class Leadership extends Lock {
   readonly #db: Keyspace
   readonly #lease: Lease
   readonly #writes = new OneAtATime()
+  /** The calls of `proclaim` that are under way, by their number. After one has failed, those that waited run at once. */
+  readonly #running = new Map<number, Promise<void>>()
+  #calls = 0
+  /** The number of the newest call that has succeeded. */
+  #published = 0
   /** Of the key, as last seen. */
   #modRevision: number
 
@@ -35,20 +41,36 @@ export class Leadership extends Lock {
   async proclaim(value: Bytes, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     const put = op.put(this.key, bytesOf('what a leader proclaims', value), { lease: this.#lease })
     const { signal } = options
-    await this.#writes.run(() => again(this.#db, () => this.#replace(put, signal), signal), signal)
+    const call = ++this.#calls
+    await this.#writes.run(() => {
+      const writing = again(this.#db, () => this.#replace(call, put, signal), signal)
+      this.#running.set(call, writing)
+      return writing.finally(() => this.#running.delete(call))
+    }, signal)
+  }
+
+  /** Whether a later call has published its value. Waits for those that may be about to. */
+  async #isOutdated(call: number, signal: AbortSignal | undefined): Promise<boolean> {
+    for (const [other, writing] of this.#running)
+      if (other > call) await unlessAborted(Promise.allSettled([writing]), signal)
+    return this.#published > call
   }
 
   /** Compares the last change, so that an attempt that arrives late cannot undo a newer value. */
-  async #replace(put: Operation, signal: AbortSignal | undefined): Promise<void> {
+  async #replace(call: number, put: Operation, signal: AbortSignal | undefined): Promise<void> {
     const { key } = this
     for (;;) {
-      const compares = [
-        compare.create({ key }, '=', this.revision),
-        compare.mod({ key }, '=', this.#modRevision),
-      ]
+      // Read before the check below, so that the write fails if a later call gets ahead of it.
+      const seen = this.#modRevision
+      if (await this.#isOutdated(call, signal)) return
+      const compares = [compare.create({ key }, '=', this.revision), compare.mod({ key }, '=', seen)]
       const txn = { compares, success: [put], failure: [op.get(key)] }
       const { succeeded, revision, results } = await this.#db.txn(txn, signal === undefined ? {} : { signal })
-      if (succeeded) return void (this.#modRevision = revision)
+      if (succeeded) {
+        this.#modRevision = revision
+        this.#published = Math.max(this.#published, call)
+        return
+      }
       const found = results[0]?.kind === 'range' ? results[0].entries[0] : undefined
       if (found?.createRevision !== this.revision)
         throw new KvorumError('ERR_KV_LOCK_LOST', 'leadership was lost: call campaign again first')
