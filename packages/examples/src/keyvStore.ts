@@ -3,6 +3,7 @@ import type { KeyvStoreAdapter, StoredData } from 'keyv'
 import { op, type Entry, type Keyspace, type Operation, type OperationResult, type PutOptions } from 'kvorum'
 import { Expiry } from './expiry.js'
 import { repeated } from './repeated.js'
+import { isMarker, Writer } from './writer.js'
 
 export interface KeyvStoreOptions {
   /** All keys are stored under `<name>/`, which should not be used for anything else. Default: 'keyv'. */
@@ -17,8 +18,8 @@ interface Item {
   readonly ttl?: number
 }
 
-/** Limits for one transaction, chosen to fit the servers' default settings. */
-const OPERATIONS_MAX = 128
+/** Limits for one transaction, chosen to fit the servers' default settings along with what `Writer` adds. */
+const OPERATIONS_MAX = 120
 const BYTES_MAX = 2 ** 20
 
 /**
@@ -28,6 +29,8 @@ const BYTES_MAX = 2 ** 20
  * `useKeyPrefix: false`: `clear` and iteration would find no keys.
  *
  * Keyv checks expiry itself, to the millisecond; the servers delete an expired value a little later.
+ *
+ * With etcd, a write that timed out can still arrive late. It cannot undo a newer one, unless one of them is a `clear`.
  */
 export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   /** Keyv only iterates over stores whose dialect it recognizes. */
@@ -39,11 +42,13 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   declare namespace?: string | undefined
   readonly #db: Keyspace
   readonly #expiry: Expiry
+  readonly #writer: Writer
 
   constructor(db: Keyspace, options: KeyvStoreOptions = {}) {
     super()
     this.#db = db.namespace(`${options.name ?? 'keyv'}/`)
     this.#expiry = new Expiry(db)
+    this.#writer = new Writer(this.#db)
   }
 
   async get<Value>(key: string): Promise<StoredData<Value> | undefined> {
@@ -51,7 +56,7 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   }
 
   async getMany<Value>(keys: string[]): Promise<StoredData<Value | undefined>[]> {
-    const found = await this.#inTurn(keys, key => op.get(key))
+    const found = await this.#read(keys, key => op.get(key))
     return found.map(
       result => textOf(result.kind === 'range' ? result.entries[0] : undefined) as StoredData<Value>,
     )
@@ -68,7 +73,7 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
     for (const ttl of new Set(items.map(item => item.ttl))) {
       const equal = items.filter(item => item.ttl === ttl)
       const write = (options: PutOptions): Promise<unknown> =>
-        this.#inTurn(equal, ({ key, value }) => op.put(key, value, options), sizeOf)
+        this.#write(equal, ({ key, value }) => op.put(key, value, options), sizeOf)
       await (ttl === undefined ? write({}) : this.#expiry.write(ttl, lease => write({ lease })))
     }
   }
@@ -78,7 +83,10 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   }
 
   async deleteMany(keys: string[]): Promise<boolean> {
-    const results = await this.#inTurn(keys, key => op.delete(key))
+    const results = await this.#write(
+      keys.map(key => ({ key })),
+      ({ key }) => op.delete(key),
+    )
     return results.some(result => result.kind === 'delete' && result.deleted > 0)
   }
 
@@ -91,12 +99,13 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    const found = await this.#inTurn(keys, key => op.range(key, { countOnly: true }))
+    const found = await this.#read(keys, key => op.range(key, { countOnly: true }))
     return found.map(result => result.kind === 'range' && result.count > 0)
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
-    for await (const entry of this.#db.entries(this.#keysOf(namespace))) yield [entry.name, entry.text()]
+    for await (const entry of this.#db.entries(this.#keysOf(namespace)))
+      if (!isMarker(entry.key)) yield [entry.name, entry.text()]
   }
 
   /** Does nothing: the caller owns the client and is responsible for closing it. */
@@ -106,15 +115,22 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
     return namespace === undefined || namespace === '' ? { all: true } : { prefix: `${namespace}:` }
   }
 
-  /** Runs one operation per item, in as few transactions as possible. */
-  async #inTurn<Each>(
+  /** Runs one operation per key, in as few transactions as possible. */
+  async #read(keys: readonly string[], operation: (key: string) => Operation): Promise<OperationResult[]> {
+    const results: OperationResult[] = []
+    for (const part of inParts(keys, () => 0))
+      results.push(...(await this.#db.txn({ success: part.map(operation) })).results)
+    return results
+  }
+
+  async #write<Each extends { readonly key: string }>(
     items: readonly Each[],
     operation: (item: Each) => Operation,
     size: (item: Each) => number = () => 0,
   ): Promise<OperationResult[]> {
     const results: OperationResult[] = []
     for (const part of inParts(items, size))
-      results.push(...(await repeated(() => this.#db.txn({ success: part.map(operation) }))).results)
+      results.push(...(await this.#writer.commit(part[0]!.key, { success: part.map(operation) })))
     return results
   }
 }

@@ -6,7 +6,7 @@ const ATTEMPTS_MAX = 5
 /**
  * Retries a write that may already have been applied. Use it only for idempotent writes, such as setting a value that
  * does not depend on the previous one. The client cannot tell whether a write is idempotent, so it retries only when
- * there is no risk of applying it twice.
+ * there is no risk of applying it twice. If the write could undo a newer one by arriving late, use `Writer`.
  */
 export async function repeated<Result>(write: () => Promise<Result>): Promise<Result> {
   for (let attempt = 1; ; attempt++) {

@@ -3,6 +3,7 @@ import { startNode } from 'kvorum/embed'
 import { simulate } from 'kvorum/testing'
 import t from 'tap'
 import { KeyvStore } from '#src/keyvStore.js'
+import { connectAsToEtcd, whileOneHangs } from './hangingServer.js'
 
 t.test('values of every kind, below any text', async t => {
   await using node = await startNode()
@@ -78,6 +79,23 @@ t.test('values are set and found while servers crash and calls get lost', async 
         t.equal(await store.get(key), `${i}`)
         await clock.sleep(1_000)
       }
+    })
+  }
+})
+
+t.test('a write that arrives late undoes neither a newer value nor a delete', async t => {
+  for (const last of ['new', undefined]) {
+    await simulate({ seed: 1 }, async simulation => {
+      const store = new KeyvStore(connectAsToEtcd(simulation))
+      await whileOneHangs(simulation, async () => {
+        for (const _ of simulation.faults.nodes) await store.set('k', 'old')
+        await (last === undefined ? store.delete('k') : store.set('k', last))
+      })
+      const found: unknown[] = []
+      for await (const each of store.iterator()) found.push(each)
+      t.same(found, last === undefined ? [] : [['k', last]])
+      await new KeyvStore(simulation.db).set('k', 'other')
+      t.equal(await store.get('k'), 'other', 'a store that does not know of the retry can write too')
     })
   }
 })
