@@ -3,6 +3,7 @@ import type { SessionStore as FastifyStore } from '@fastify/session'
 import type { Session } from 'fastify'
 import { Expiry } from './expiry.js'
 import { repeated } from './repeated.js'
+import { Writer } from './writer.js'
 
 export interface SessionStoreOptions {
   /** Sessions are stored under `<name>/`. Default: 'sessions'. */
@@ -30,11 +31,13 @@ const REQUEST_MS = 600_000
 export class SessionStore implements FastifyStore {
   readonly #db: Keyspace
   readonly #expiry: Expiry
+  readonly #writer: Writer
   readonly #ttlMs: number
 
   constructor(db: Keyspace, options: SessionStoreOptions = {}) {
     this.#db = db.namespace(`${options.name ?? 'sessions'}/`)
     this.#expiry = new Expiry(db)
+    this.#writer = new Writer(this.#db)
     this.#ttlMs = options.ttlMs ?? DAY_MS
   }
 
@@ -49,13 +52,10 @@ export class SessionStore implements FastifyStore {
     const text = JSON.stringify(session)
     this.#expiry
       .write(this.#ttlOf(session), lease =>
-        repeated(() =>
-          this.#db
-            .txn()
-            .if(compare.missing(`ended/${id}`))
-            .do(op.put(`live/${id}`, text, { lease }))
-            .commit(),
-        ),
+        this.#writer.commit(`live/${id}`, {
+          compares: [compare.missing(`ended/${id}`)],
+          success: [op.put(`live/${id}`, text, { lease })],
+        }),
       )
       .then(() => done(), done)
   }
@@ -64,13 +64,10 @@ export class SessionStore implements FastifyStore {
   touch(id: string, session: Session, done: Done = () => undefined): void {
     this.#expiry
       .write(this.#ttlOf(session), lease =>
-        repeated(() =>
-          this.#db
-            .txn()
-            .if(compare.exists(`live/${id}`))
-            .do(op.put(`live/${id}`, '', { keepValue: true, lease }))
-            .commit(),
-        ),
+        this.#writer.commit(`live/${id}`, {
+          compares: [compare.exists(`live/${id}`)],
+          success: [op.put(`live/${id}`, '', { keepValue: true, lease })],
+        }),
       )
       .then(() => done(), done)
   }

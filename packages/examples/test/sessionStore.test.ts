@@ -5,8 +5,10 @@ import { fastifySession } from '@fastify/session'
 import { fastify, type FastifyInstance } from 'fastify'
 import type { KvorumClient } from 'kvorum'
 import { startNode } from 'kvorum/embed'
+import { simulate } from 'kvorum/testing'
 import t from 'tap'
 import { expressStore, SessionStore } from '#src/sessionStore.js'
+import { connectAsToEtcd, whileOneHangs } from './hangingServer.js'
 
 declare module 'fastify' {
   interface Session {
@@ -134,4 +136,25 @@ t.test('the store for Express extends its base class, and keeps active sessions 
   await promisify(store.destroy)('id')
   await promisify(store.touch)('id', session('outdated', 3_600_000))
   t.equal(await promisify(store.get)('id'), null)
+})
+
+t.test('a save or touch that arrives late does not undo a newer save', async t => {
+  for (const late of ['set', 'touch'] as const) {
+    await simulate({ seed: 1 }, async simulation => {
+      const db = connectAsToEtcd(simulation)
+      const store = expressStore(EventEmitter, db)
+      const session = (user: string, ms: number) => ({
+        user,
+        cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) },
+      })
+      await promisify(store.set)('id', session('old', 3_000_000))
+      await whileOneHangs(simulation, async () => {
+        for (const _ of simulation.faults.nodes) await promisify(store[late])('id', session('old', 3_000_000))
+        await promisify(store.set)('id', session('new', 9_000_000))
+      })
+      const entry = (await db.get('sessions/live/id'))!
+      t.match(entry.json(), { user: 'new' })
+      t.ok((await db.leaseTimes(entry.lease)).granted >= 9_000, late)
+    })
+  }
 })
