@@ -1,6 +1,6 @@
 import { Cron } from 'croner'
-import { KvorumError, type Keyspace, type Leadership } from 'kvorum'
-import { repeated } from './repeated.js'
+import { KvorumError, op, type Keyspace, type Leadership } from 'kvorum'
+import { Writer } from './writer.js'
 
 /** One scheduled run of the job. */
 export interface Due {
@@ -121,7 +121,8 @@ export class ClusterCron {
   }
 
   async #writeDown(leadership: Leadership, time: Date): Promise<void> {
-    await repeated(() => this.#db.fenced(leadership).put(this.#doneKey, time.toISOString()))
+    const success = [op.put(this.#doneKey, time.toISOString())]
+    await new Writer(this.#db.fenced(leadership)).commit(this.#doneKey, { success })
   }
 
   /** Returns the next scheduled time after `last`, or the most recent one if several have been missed. */

@@ -2,6 +2,7 @@ import { KvorumError } from 'kvorum'
 import { simulate, type Simulation } from 'kvorum/testing'
 import t from 'tap'
 import { ClusterCron, type Due } from '#src/clusterCron.js'
+import { connectAsToEtcd, whileOneHangs } from './hangingServer.js'
 
 t.setTimeout(120_000)
 
@@ -124,5 +125,28 @@ t.test('a completed run that an outage kept from being recorded is not repeated'
     await clock.sleep(300_000)
     t.equal(runs.length, 1)
     t.equal(Date.parse((await connect().get('cron/reports/done'))!.text()) / 60_000, runs[0])
+  })
+})
+
+t.test('a record that arrives late does not make the next leader repeat a run', async t => {
+  await simulate({ seed: 1 }, async simulation => {
+    const { db, clock } = simulation
+    const runs: string[] = []
+    const cron = new ClusterCron(connectAsToEtcd(simulation), {
+      name: 'reports',
+      pattern: '*/5 * * * * *',
+      ttl: 120,
+      run: async ({ time }) => void runs.push(time.toISOString()),
+      failed: error => t.error(error),
+      date: () => clock.date(),
+    })
+    const afterRun = async (count: number): Promise<void> => {
+      while (runs.length < count) await clock.sleep(100)
+      await clock.sleep(1_500)
+    }
+    await afterRun(1)
+    await whileOneHangs(simulation, () => afterRun(5))
+    await cron.close()
+    t.equal((await db.get('cron/reports/done'))?.text(), runs.at(-1))
   })
 })
