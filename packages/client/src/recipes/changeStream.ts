@@ -36,6 +36,9 @@ export interface ChangeStreamOptions {
  * wait to take over. After an outage longer than its `ttl`, the iterator rejects with ERR_KV_LEASE_LOST; iterate again
  * to resume.
  *
+ * A stream skips its own keys, but not those of other streams. Two streams that follow each other's keys, as with
+ * `{ all: true }`, deliver each other's saved positions without end. Give them names outside the keys that they follow.
+ *
  *     <name>/consumer/<lease>   the lock held by the current reader
  *     <name>/position           the revision up to which all changes are done
  */

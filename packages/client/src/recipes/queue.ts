@@ -170,7 +170,10 @@ export class Queue {
     )
   }
 
-  /** Releases all unfinished jobs that were taken through this object, and aborts their signals. */
+  /**
+   * Releases all unfinished jobs that were taken through this object, and aborts their signals. The object stays usable,
+   * and a waiting `take` keeps waiting: to stop a worker, abort the signal of its `take` first.
+   */
   close(): Promise<void> {
     return this.#lease.close(new KvorumError('ERR_KV_CLOSED', 'the queue is closed'))
   }
