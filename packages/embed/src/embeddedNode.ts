@@ -140,8 +140,7 @@ export class EmbeddedNode {
 
   async #close(): Promise<void> {
     try {
-      await this.#shutDown()
-      if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
+      await this.#cleanUp()
     } catch (error) {
       this.#failure ??= new KvorumError(
         'ERR_KV_NODE_FAILED',
@@ -151,6 +150,14 @@ export class EmbeddedNode {
     } finally {
       if (this.#failure === null) this.#tellClosed()
       else this.#tellFailed(this.#failure)
+    }
+  }
+
+  async #cleanUp(): Promise<void> {
+    try {
+      await this.#shutDown()
+    } finally {
+      if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
     }
   }
 

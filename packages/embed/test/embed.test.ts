@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -79,6 +79,19 @@ t.test('if closing fails, the node still shuts down, and closed rejects', async 
   await t.rejects(node.closed, { code: 'ERR_KV_NODE_FAILED', message: /did not shut down cleanly.*a test/ })
   await using again = await startNode({ dataDir })
   t.equal((await again.db.get('k', { timeoutMs: 60_000 }))?.text(), 'v')
+})
+
+t.test('if closing fails, a temporary directory is still deleted', async t => {
+  const parent = t.testdir()
+  const before = tmpdir()
+  process.env['TMPDIR'] = parent
+  t.teardown(() => void (process.env['TMPDIR'] = before))
+  const node = await startNode()
+  t.equal(readdirSync(parent).length, 1)
+  const close = node.db.close.bind(node.db)
+  node.db.close = () => close().then(() => Promise.reject(new Error('a test')))
+  await t.rejects(node.close(), { message: 'a test' })
+  t.same(readdirSync(parent), [])
 })
 
 /** Until the member has counted, and heard of what the others wrote. */
