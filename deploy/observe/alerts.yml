@@ -126,6 +126,7 @@ groups:
         expr: >-
           etcd_network_active_peers{job=~".*kvorum.*"} == 0
           and on (job, Remote) etcd_network_active_peers{job=~".*kvorum.*"} == 1
+          and on (job, instance) etcd_network_active_peers{job=~".*kvorum.*"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -153,7 +154,7 @@ groups:
 
       # One failover fails the writes that are under way. The window is shorter than the wait, so that alone does not fire.
       - alert: KvorumFailedWrites
-        expr: increase(etcd_server_proposals_failed_total{job=~".*kvorum.*"}[3m]) > 0
+        expr: increase(etcd_server_proposals_failed_total{job=~".*kvorum.*"}[3m]) >= 2
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -34,6 +34,7 @@ t.test('the writes that one failover interrupts are no alert', async t =>
     t,
     {
       'etcd_server_proposals_failed_total{job="kvorum", instance="once"}': '0x10 200x20',
+      'etcd_server_proposals_failed_total{job="kvorum", instance="rarely"}': '0+0.4x30',
       'etcd_server_proposals_failed_total{job="kvorum", instance="always"}': '0+1x30',
     },
     FIRED,
@@ -41,8 +42,10 @@ t.test('the writes that one failover interrupts are no alert', async t =>
   ),
 )
 
-/** Whether the members a and b are connected to c. */
+/** Whether the members a and b are connected to c. They are connected to each other. */
 const linksToC = (a: number, b: number): Record<string, string> => ({
+  'etcd_network_active_peers{job="kvorum", instance="a", Remote="b"}': '1x30',
+  'etcd_network_active_peers{job="kvorum", instance="b", Remote="a"}': '1x30',
   'etcd_network_active_peers{job="kvorum", instance="a", Remote="c"}': `${a}x30`,
   'etcd_network_active_peers{job="kvorum", instance="b", Remote="c"}': `${b}x30`,
 })
@@ -60,6 +63,15 @@ t.test('a member that is down has one alert', async t =>
 t.test('so has one that is no longer scraped', async t =>
   evaluates(t, linksToC(0, 0), FIRED, { '{alertname="KvorumMemberUnreachable", Remote="c"}': 1 }),
 )
+
+t.test('and one that is cut off from all others', async t => {
+  const fromC = (to: string) => ({
+    [`etcd_network_active_peers{job="kvorum", instance="c", Remote="${to}"}`]: '0x30',
+  })
+  evaluates(t, { ...linksToC(0, 0), ...fromC('a'), ...fromC('b') }, FIRED, {
+    '{alertname="KvorumMemberUnreachable", Remote="c"}': 1,
+  })
+})
 
 t.test('a certificate that cannot be used is an alert until it is fixed', async t =>
   evaluates(
