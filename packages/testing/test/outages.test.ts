@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { KvorumError, op } from '@kvorum/client'
+import { op, type KvorumError } from '@kvorum/client'
 import { simulate, type Simulation } from '@kvorum/testing'
 
 /** A wait that is woken reads its keys again. An outage may begin at any moment around that. */
@@ -176,10 +176,13 @@ t.test('a change stream that takes over outlasts an outage', t =>
   ),
 )
 
-for (const [end, expected] of [
-  ['signal', 'ERR_KV_ENOUGH'],
-  ['client', 'ERR_KV_CLOSED'],
-  ['lease', 'ERR_KV_LEASE_LOST'],
+const ONE_CALL_MS = 12_000
+
+for (const [end, withinMs] of [
+  ['signal', ONE_CALL_MS],
+  ['loop', ONE_CALL_MS],
+  ['client', 1_000],
+  ['lease', TTL * 1_000],
 ] as const)
   t.test(`a save that is held up by an outage ends with its ${end}`, async t => {
     await simulate({ seed: 1, nodes: 1 }, async ({ db, clock, faults }) => {
@@ -194,11 +197,18 @@ for (const [end, expected] of [
       faults.reconnect('node-1')
       await clock.sleep(OUTAGE_MS)
       const stoppedAt = clock.now()
-      if (end === 'signal') stop.abort(new KvorumError('ERR_KV_ENOUGH', 'enough'))
+      if (end === 'signal') stop.abort()
+      if (end === 'loop') void batches.return()
       if (end === 'client') await db.close()
-      t.match(await saving, { code: expected, outcome: 'unknown' })
+      const code = {
+        signal: /^ERR_KV_/,
+        loop: /^ERR_KV_/,
+        client: 'ERR_KV_CLOSED',
+        lease: 'ERR_KV_LEASE_LOST',
+      }[end]
+      t.match(await saving, { code, outcome: 'unknown' })
+      t.ok(clock.now() - stoppedAt <= withinMs, `${clock.now() - stoppedAt} ms`)
       await batches.return()
-      if (end !== 'lease') t.ok(clock.now() - stoppedAt <= 1_000)
     })
   })
 
@@ -209,6 +219,18 @@ t.test('a batch can still be marked as done after the signal of its stream', asy
     const batch = (await stream[Symbol.asyncIterator]().next()).value!
     stop.abort()
     await batch.done()
+    t.equal(await stream.position(), batch.revision)
+  })
+})
+
+t.test('saves that are under way when the signal is aborted still go through', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db }) => {
+    const stop = new AbortController()
+    const stream = db.changeStream('s', 'k', { signal: stop.signal })
+    const batch = (await stream[Symbol.asyncIterator]().next()).value!
+    const saving = batch.done()
+    stop.abort()
+    await saving
     t.equal(await stream.position(), batch.revision)
   })
 })

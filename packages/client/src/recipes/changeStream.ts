@@ -10,7 +10,7 @@ import { compare, op } from '../txn.js'
 import type { WatchBatch, WatchEvent } from '../watch.js'
 import { takeLock, type Lock, type LockOptions } from './lock.js'
 import { again, folderOf, leave } from './place.js'
-import { outlast, UNTIL_ANSWERED } from './untilAnswered.js'
+import { isOutage, outlast, UNTIL_ANSWERED } from './untilAnswered.js'
 import { untilClosed } from './untilClosed.js'
 
 export interface ChangeStreamOptions {
@@ -186,14 +186,17 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   #done(reading: Reading, revision: number): Promise<void> {
     reading.marked = Math.max(reading.marked, revision)
     const { lock, signal } = reading
-    // A program that is shutting down may still finish its batch. Nothing could end a wait then, so it is an ordinary call.
-    const isLate = reading.isOver || signal.aborted
+    // A program that is shutting down may still finish its batches. That ends the retries, but not the attempt under way.
+    const willPass = (error: unknown): boolean => !reading.isOver && !signal.aborted && isOutage(error)
     const saved = reading.saving.then(async () => {
       if (revision <= reading.done) return
       const { marked, savedAt } = reading
-      reading.savedAt = await (isLate
-        ? this.#save(lock, marked, lock.signal, savedAt)
-        : outlast(this.#db, () => this.#save(lock, marked, signal, savedAt), signal))
+      reading.savedAt = await outlast(
+        this.#db,
+        () => this.#save(lock, marked, lock.signal, savedAt),
+        lock.signal,
+        willPass,
+      )
       reading.done = marked
     })
     reading.saving = saved.catch(() => undefined)
@@ -270,8 +273,8 @@ export class ChangeBatch implements WatchBatch {
 
   /**
    * Marks this batch and all earlier ones as processed, so that they are not delivered again. Has no effect on a `keys`
-   * batch: a listing counts as processed only with its `lastKeys` batch. During an outage it waits, until the stream's
-   * signal is aborted. Rejects with ERR_KV_LOCK_LOST or ERR_KV_LEASE_LOST if another process may have taken over.
+   * batch: a listing counts as processed only with its `lastKeys` batch. During an outage it keeps trying, until the loop
+   * ends or the stream's signal is aborted. Rejects with ERR_KV_LOCK_LOST or ERR_KV_LEASE_LOST if another process may have taken over.
    */
   done(): Promise<void> {
     return this.#done()
