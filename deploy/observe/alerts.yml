@@ -41,12 +41,20 @@ groups:
           description: Its replicas are not keeping up. Check its disk, its CPU, and the network to the other members.
 
       - alert: KvorumBackupOld
-        expr: time() - kvorum_backup_last_timestamp_seconds{job=~".*kvorum.*"} > 86400
+        expr: time() - kvorum_backup_due_timestamp_seconds{job=~".*kvorum.*"} > 86400
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has not made a backup for a day'
+          summary: 'The next backup of {{ $labels.instance }} is more than a day overdue'
           description: See its log for the reason (--backup-dirs).
+
+      - alert: KvorumBackupFailing
+        expr: kvorum_backup_failing{job=~".*kvorum.*"} == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backups of {{ $labels.instance }} are failing'
+          description: Check that it can write to --backup-dirs. `kvorum events` shows the reason.
 
       - alert: KvorumManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*kvorum.*"}[15m]) > 4

@@ -30,6 +30,8 @@ t.test("a member reads no data for a directory that holds another cluster's back
   await until(() => warnings.some(each => each.includes('reason')), 'a backup to fail')
   t.match(warnings.join(), /holds a backup of cluster c1, but this is cluster cafe. Use another directory/)
   t.equal(holds().length, 0)
+  const metrics = await fetch(`${rig.url}/metrics`)
+  t.match(await metrics.text(), /^kvorum_backup_failing 1$/m)
 })
 
 async function backUpOtherCluster(path: string): Promise<void> {

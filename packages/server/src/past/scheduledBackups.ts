@@ -14,10 +14,11 @@ import {
   type Fetch,
   type Place,
 } from '@kvorum/backup'
-import { Gauge, type Registry } from 'prom-client'
+import type { Registry } from 'prom-client'
 import type { BackupPlan } from '../config/backupFlags.js'
 import type { ServerConfig } from '../config/config.js'
 import type { Edge } from '../edge/edge.js'
+import { BackupMetrics } from '../metrics/backups.js'
 import { backupDisguise } from '../snapshot/disguise.js'
 import { contentOf } from './transfers.js'
 import { beUpToDate } from './upToDate.js'
@@ -36,7 +37,7 @@ export class ScheduledBackups {
   readonly #place: Place
   readonly #keyFile: string
   readonly #gone = new AbortController()
-  readonly #latest: Gauge
+  readonly #metrics: BackupMetrics
   #timer: NodeJS.Timeout | undefined
 
   constructor(edge: Edge, { name, encryptionKeyFile }: ServerConfig, plan: BackupPlan, registry: Registry) {
@@ -48,11 +49,7 @@ export class ScheduledBackups {
     const warn = (problem: string): void => edge.logger.warn({}, problem)
     this.#place =
       parity === 0 ? new Folder(paths[0]!) : new Spread(paths, { data: paths.length - parity, parity }, warn)
-    this.#latest = new Gauge({
-      name: 'kvorum_backup_last_timestamp_seconds',
-      help: 'When this member made its last backup; 0: none yet. Only with --backup-dirs.',
-      registers: [registry],
-    })
+    this.#metrics = new BackupMetrics(registry, plan.everyMs)
     this.#in(Math.min(FIRST_MS, plan.everyMs))
   }
 
@@ -76,8 +73,11 @@ export class ScheduledBackups {
     try {
       const pieces = await piecesIn(this.#place, firstTime)
       const due = (pieces.at(-1)?.takenAt ?? 0) + this.#plan.everyMs - Date.now()
-      this.#latest.set((pieces.at(-1)?.takenAt ?? 0) / 1000)
-      if (due > 0 && due <= this.#plan.everyMs) return due
+      this.#metrics.setLatest(pieces.at(-1)?.takenAt)
+      if (due > 0 && due <= this.#plan.everyMs) {
+        this.#metrics.setFailing(false)
+        return due
+      }
       // Otherwise a restored cluster would read all its data at each retry, only to be refused.
       checkCluster(this.#place, pieces.at(-1), this.#edge.node.cluster.toString(16))
       const keepMs = this.#plan.keepMs > 0 ? this.#plan.keepMs : null
@@ -90,14 +90,16 @@ export class ScheduledBackups {
         },
         keepMs,
       )
-      this.#latest.set(piece.takenAt / 1000)
+      this.#metrics.setLatest(piece.takenAt)
       logger.info({ file: fileNameOf(piece), revision: piece.revision, bytes: piece.bytes }, 'Backup made')
       if (keepMs !== null)
         await removePieces(this.#place, outdated(await piecesIn(this.#place, firstTime), keepMs, Date.now()))
+      this.#metrics.setFailing(false)
       return this.#plan.everyMs
     } catch (error) {
       if (this.#gone.signal.aborted) return 0
       const reason = isError(error) ? error.message : String(error)
+      this.#metrics.setFailing(true)
       logger.warn({ reason }, 'The backup failed and will be retried')
       return Math.min(AGAIN_MS, this.#plan.everyMs)
     }
