@@ -6,7 +6,7 @@ import { createPrinter } from '../format/printer.js'
 import type { Io } from '../io.js'
 import { accepted } from '../parsed.js'
 import { withConnection } from '../session.js'
-import { NO_FLAGS } from './verb.js'
+import { explainDenial, NO_FLAGS } from './verb.js'
 
 const lineOf = ({ severity, member, text, next }: Finding): string =>
   `${severity === 'critical' ? 'CRITICAL' : 'Warning'}: ${member === '' ? '' : `${member}: `}${text}\n  ${next}`
@@ -37,7 +37,7 @@ export const doctor = defineClientCommand<typeof NO_FLAGS, null>({
   prepare: () => accepted(null),
   run: (io, globals) =>
     withConnection(io, globals, async connection => {
-      const { findings, members } = await measuredReport(io, connection)
+      const { findings, members } = await measuredReport(io, connection).catch(explainDenial)
       const out = createPrinter(io, globals)
       if (out.format === 'json') out.line(JSON.stringify(findings))
       else if (findings.length > 0) out.line(findings.map(lineOf).join('\n'))

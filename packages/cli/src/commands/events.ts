@@ -8,6 +8,7 @@ import { createPrinter } from '../format/printer.js'
 import type { Io } from '../io.js'
 import { accepted } from '../parsed.js'
 import { withConnection } from '../session.js'
+import { explainDenial } from './verb.js'
 
 const LIMIT = 50
 const LOOK_MS = 1_000
@@ -56,7 +57,7 @@ export const events = defineClientCommand<typeof FLAGS, Asked>({
 })
 
 async function told(connection: Connection, limit: number): Promise<ClusterEvents> {
-  const { json } = await connection.call('kvorum.v1.Report/Events', { limit })
+  const { json } = await connection.call('kvorum.v1.Report/Events', { limit }).catch(explainDenial)
   return JSON.parse(json) as ClusterEvents
 }
 

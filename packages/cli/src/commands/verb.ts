@@ -77,7 +77,7 @@ export const defineRootVerb: typeof defineVerb = verb =>
     ask: (connection, prepared, io) => verb.ask(connection, prepared, io).catch(explainDenial),
   })
 
-function explainDenial(error: unknown): never {
+export function explainDenial(error: unknown): never {
   const isDenied = error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
   throw isDenied ? new Explained(error, 'This command needs the role root.') : error
 }
