@@ -210,6 +210,25 @@ t.test('shard plan', async t => {
   t.match((await play('shard plan -w table', { answers: busy })).out, /split at "k" \|.*BYTES_MANY/)
 })
 
+t.test('shard plan does not call a cluster balanced while the balancer waits', async t => {
+  const idle = async (list: object): Promise<string> =>
+    (await play('shard plan', { answers: { [PLAN]: { replicas: '3' }, [LIST]: list } })).out
+  const node = (name: string, leads: string, connected = true) => ({ name, connected, shards: '6', leads })
+  t.equal(
+    await idle(SHARDS),
+    lines(
+      'No step is planned right now.',
+      'shard 3: splitting at "t" into 4',
+      'shard 2: moving',
+      'member b: being drained, but it still holds replicas',
+    ),
+  )
+  t.match(await idle({ nodes: [node('a', '0', false)] }), /^member a: missing; .* --dead-node-after/m)
+  t.match(await idle({ nodes: [node('a', '6'), node('b', '0')] }), /replicas or leaders are uneven/)
+  t.match(await idle({ nodes: [node('a', '3'), node('b', '3')] }), /^Nothing to do/)
+  t.equal(await idle(new KvorumError('ERR_KV_UNAVAILABLE', 'no leader')), 'No step is planned right now.\n')
+})
+
 t.test('shard plan names members as shard list does', async t => {
   const answers = {
     'etcdserverpb.Cluster/MemberList': { members: [{ ID: '10', name: 'n1' }, { ID: '11' }] },

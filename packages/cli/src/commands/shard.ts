@@ -5,6 +5,7 @@ import type { Printer } from '../format/printer.js'
 import { quote } from '../format/quote.js'
 import { ESCAPED_FLAG, givenBytes } from '../keyRange.js'
 import { accepted, rejected } from '../parsed.js'
+import { idleText } from './idlePlan.js'
 import { listShards, memberNamed, memberNames, nameOf, parseShard, type Names } from './shardNames.js'
 import { shardState } from './shardState.js'
 import { defineRootVerb, NO_FLAGS } from './verb.js'
@@ -201,12 +202,6 @@ const stepText = (step: pb.ShardStep, names: Names): string => {
 const reasonName = (reason: number): string =>
   Object.entries(R).find(([, number]) => number === reason)?.[0] ?? String(reason)
 
-/** Why there is no step. */
-const idleText = ({ replicas }: pb.PlanShardsResponse): string =>
-  replicas === 0
-    ? 'Nothing to do: every member has a replica of every shard, and the leaders are balanced.'
-    : 'Nothing to do: replicas and leaders of all shards with a majority are balanced.'
-
 const plan = defineRootVerb({
   name: 'shard plan',
   usage: '[flags]',
@@ -219,12 +214,14 @@ const plan = defineRootVerb({
   prepare: () => accepted(null),
   ask: async connection => ({
     names: await memberNames(connection),
+    // Only to explain an empty plan, which does not depend on it.
+    known: await listShards(connection).catch(() => null),
     ...(await connection.call('kvorum.v1.Shard/Plan', {})),
   }),
-  json: ({ names: _names, ...response }) => response,
+  json: ({ names: _names, known: _known, ...response }) => response,
   simple: (out, response) => {
     for (const step of response.steps) out.line(stepText(step, response.names))
-    if (response.steps.length === 0) out.line(idleText(response))
+    if (response.steps.length === 0) out.line(idleText(response, response.known))
   },
   fields: (out, { replicas, automatic, steps, names }) => {
     out.field('Replicas', replicas)

@@ -1,0 +1,47 @@
+import type { pb } from '@kvorum/protocol'
+import { nameOf } from './shardNames.js'
+import { shardState } from './shardState.js'
+
+/** The most by which the balancer lets the numbers of replicas, or of leaderships, differ. */
+const SPREAD_MAX = 2
+const NO_STEP = 'No step is planned right now.'
+
+/** Why the balancer has no step. It also has none while it waits, so that alone does not mean that all is balanced. */
+export function idleText({ replicas }: pb.PlanShardsResponse, list: pb.ListShardsResponse | null): string {
+  if (list === null) return NO_STEP
+  const open = [...unsteadyShards(list), ...membersToLeave(list, replicas)]
+  if (open.length > 0) return [NO_STEP, ...open].join('\n')
+  if (isUneven(list))
+    return (
+      'No step is planned right now, although replicas or leaders are uneven. The balancer waits for members that are\n' +
+      'slow or have just connected, and it respects zones and kvorum shard transfer.'
+    )
+  return replicas === 0
+    ? 'Nothing to do: every member has a replica of every shard, and the leaders are balanced.'
+    : 'Nothing to do: replicas and leaders of all shards with a majority are balanced.'
+}
+
+const unsteadyShards = (list: pb.ListShardsResponse): string[] =>
+  list.shards.flatMap(shard => {
+    const state = shardState(list, shard)
+    return state === 'steady' ? [] : [`shard ${shard.shard}: ${state}`]
+  })
+
+/** Those that hold replicas, and are drained or missing. */
+const membersToLeave = (list: pb.ListShardsResponse, replicas: number): string[] =>
+  list.nodes.flatMap(({ node_id: id, shards, draining, connected }) => {
+    if (shards === 0) return []
+    const member = `member ${nameOf(list, id)}`
+    if (draining) return [`${member}: being drained, but it still holds replicas`]
+    if (connected) return []
+    return replicas === 0
+      ? [`${member}: missing`]
+      : [`${member}: missing; its replicas move after --dead-node-after, if another member can take them`]
+  })
+
+function isUneven({ nodes }: pb.ListShardsResponse): boolean {
+  const usable = nodes.filter(node => node.connected && !node.draining && !node.is_learner)
+  return [usable.map(({ shards }) => shards), usable.map(({ leads }) => leads)].some(
+    counts => Math.max(...counts) - Math.min(...counts) > SPREAD_MAX,
+  )
+}
