@@ -256,6 +256,16 @@ t.test('with more than five members, the doctor counts those that vote in the me
   t.match(found('567'), { severity: 'warning', text: /survives the loss of 1 more/ })
 })
 
+t.test('while a shard moves, the doctor counts its old replicas too', async t => {
+  const found = (down: string, report: MemberReport) => {
+    const members = '12345'.split('').map(id => member(id, down.includes(id) ? null : report))
+    const shards = [{ id: 1, replicas: '135'.split('') } as never]
+    return diagnose(facts(members, { shards, movingFrom: new Map([[1, '134'.split('')]]) }))[0]
+  }
+  t.match(found('35', WELL), { text: /survives the loss of no other member/, next: /member replace/ })
+  t.match(found('34', { ...WELL, replicas: [] }), { text: /shard 1 cannot be written/ })
+})
+
 t.test('members of an older release count towards the majority', async t => {
   const older = { ...member('2', null), isOlder: true } as const
   t.match(diagnose(facts([member('1', WELL), older, member('3', null)])), [

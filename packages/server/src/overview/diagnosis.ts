@@ -5,6 +5,7 @@ import type {
   MemberOverview,
   MemberReport,
   QuotaUse,
+  ShardOverview,
   ShardPlan,
 } from '@kvorum/model'
 import { oneZoneShards, shardsText } from './zones.js'
@@ -17,6 +18,8 @@ export interface Facts extends Omit<ClusterReport, 'findings'> {
   readonly elections: number
   /** The members that vote in the meta group. Absent or empty: not known here. */
   readonly metaVoters?: readonly string[]
+  /** Of each shard that is being moved: the members that held it before. */
+  readonly movingFrom?: ReadonlyMap<number, readonly string[]>
 }
 
 type Told = MemberOverview & { readonly report: MemberReport }
@@ -77,6 +80,9 @@ const isRunning = (member: MemberOverview, facts: Facts): boolean =>
 const isUnstarted = (member: MemberOverview, facts: Facts): boolean =>
   member.name === '' && !isRunning(member, facts) && facts.metaVoters?.includes(member.id) !== true
 
+const isLed = (id: number, { members }: Facts): boolean =>
+  members.some(({ report }) => report?.replicas.some(({ shard, isLeader }) => shard === id && isLeader))
+
 /** How many more voters may be lost, and what that means. Negative: a majority is lost already. */
 function margin(facts: Facts): { readonly spare: number; readonly text: string } {
   const { members, shards, metaVoters = [] } = facts
@@ -89,8 +95,15 @@ function margin(facts: Facts): { readonly spare: number; readonly text: string }
   }
   const ofCluster = spareOf(metaVoters.length > 0 ? metaVoters : voters.map(({ id }) => id))
   if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority, nothing can be written' }
-  const spare = shards.reduce((least, { replicas }) => Math.min(least, spareOf(replicas)), ofCluster)
-  const stopped = shards.filter(({ replicas }) => spareOf(replicas) < 0).map(({ id }) => id)
+  const spareOfShard = ({ id, replicas }: ShardOverview): number => {
+    const from = facts.movingFrom?.get(id) ?? []
+    if (from.length === 0) return spareOf(replicas)
+    // Either the old or the new replicas vote. If the shard has a leader, those that do have a majority.
+    const least = Math.min(spareOf(from), spareOf(replicas))
+    return isLed(id, facts) ? Math.max(0, least) : least
+  }
+  const spare = shards.reduce((least, shard) => Math.min(least, spareOfShard(shard)), ofCluster)
+  const stopped = shards.filter(shard => spareOfShard(shard) < 0).map(({ id }) => id)
   return {
     spare,
     text:

@@ -9,6 +9,7 @@ import {
   type MemberOverview,
   type MemberReport,
   type ShardOverview,
+  type ShardsView,
 } from '@kvorum/model'
 import { writtenBytes } from '../http/kv/bytes.js'
 import type { DiskTimes } from '../metrics/disk.js'
@@ -152,7 +153,7 @@ export class Overview {
     }
     const elections = this.#events.electionsSince(Date.now() - ELECTIONS_MS)
     const known = { plan: node.shardPlan(), elections, metaVoters: metaVoters.map(id => id.toString(16)) }
-    return { ...facts, findings: diagnose({ ...facts, ...known }) }
+    return { ...facts, findings: diagnose({ ...facts, ...known, movingFrom: movingFrom(node.shards()) }) }
   }
 
   async #overviewOf(member: Member): Promise<MemberOverview> {
@@ -218,6 +219,13 @@ const leadersIn = (members: readonly MemberOverview[]): Map<number, string> =>
   new Map(
     members.flatMap(({ id, report }) =>
       (report?.replicas ?? []).filter(({ isLeader }) => isLeader).map(({ shard }) => [shard, id] as const),
+    ),
+  )
+
+const movingFrom = (view: ShardsView | null): Map<number, string[]> =>
+  new Map(
+    (view?.shards ?? []).flatMap(({ group, operation }) =>
+      operation.kind === 'move' ? [[group, operation.from.map(id => id.toString(16))] as const] : [],
     ),
   )
 
