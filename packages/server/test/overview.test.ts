@@ -246,6 +246,12 @@ t.test('a member that was added and never started does not count towards a major
   )
 })
 
+t.test('a learner that is down does not put the majority at risk', async t => {
+  t.match(diagnose(facts([member('1', WELL), { ...member('2', null), isLearner: true }])), [
+    { member: 'n2', severity: 'warning', text: /It is a learner/, next: /member remove 2$/ },
+  ])
+})
+
 t.test('with more than five members, the doctor counts those that vote in the meta group', async t => {
   const found = (down: string) => {
     const members = '1234567'.split('').map(id => member(id, down.includes(id) ? null : WELL))

@@ -121,6 +121,12 @@ function silent(member: MemberOverview, facts: Facts): About[] {
       'It was added to the cluster, but has not started yet.',
       `Start it, or remove it: kvorum member remove ${member.id}`,
     )
+  if (member.isLearner)
+    return warning(
+      'memberSilent',
+      `It does not answer: ${member.silence}. It is a learner, so it does not count towards a majority.`,
+      `Start it again, or remove it: kvorum member remove ${member.id}`,
+    )
   const { spare, text: rest } = margin(facts)
   return [
     {
