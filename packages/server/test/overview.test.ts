@@ -148,6 +148,14 @@ t.test('the doctor finds one cause for each trouble', async t => {
   }
 })
 
+t.test('the advice for a full quota is to compact after deleting, with a revision', async t => {
+  const next = /^Delete keys .* and compact \(kvorum compact <revision>\)/
+  t.match(diagnose(facts([member('1', { ...WELL, dataBytes: 1.9e9 })])), [{ code: 'quotaLow', next }])
+  t.match(diagnose(facts(THREE, { alarms: [{ member: '2', alarm: 'NOSPACE' }] })), [
+    { code: 'quotaFull', next },
+  ])
+})
+
 t.test('the doctor tells once of a quota that is nearly full', async t => {
   const use = (quota: string, used: number) => ({ quota, unit: 'keys', limit: 100, used }) as const
   const members = [

@@ -211,12 +211,16 @@ function shortOfDisk({ diskRoom, diskFreeBytes, diskTotalBytes }: MemberReport):
   )
 }
 
+/** Deleted keys count towards the quota until their history is compacted. */
+const FREE_QUOTA =
+  'Delete keys that you do not need and compact (kvorum compact <revision>), or raise --quota-backend-bytes on all members'
+
 function shortOfQuota({ dataBytes, quotaBytes }: MemberReport): About[] {
   if (quotaBytes === 0 || dataBytes < FULL * quotaBytes) return []
   return warning(
     'quotaLow',
     `Its data takes ${Math.round((100 * dataBytes) / quotaBytes)} % of the quota. When it is full, writes are refused.`,
-    'Compact old revisions (kvorum compact), delete keys, or raise --quota-backend-bytes on all members',
+    FREE_QUOTA,
   )
 }
 
@@ -315,7 +319,7 @@ function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
             code: 'quotaFull',
             severity: 'critical' as const,
             text: `Writes are refused: ${full} reached the quota.`,
-            next: 'Compact, delete keys or raise the quota, then: kvorum alarm disarm',
+            next: `${FREE_QUOTA}. Then: kvorum alarm disarm`,
           },
         ]),
     ...(corrupt === ''
