@@ -280,6 +280,11 @@ t.test('while a shard moves, the doctor counts its old replicas too', async t =>
   t.match(found('34', { ...WELL, replicas: [] }), { text: /shard 1 cannot be written/ })
 })
 
+t.test('a member with one shard that has no leader is called not ready, as it serves the others', async t => {
+  const report = { ...WELL, isReady: false, problems: ['group 4 has no leader'] }
+  t.match(diagnose(facts([member('1', report)])), [{ text: 'It is not ready: group 4 has no leader.' }])
+})
+
 t.test('members of an older release count towards the majority', async t => {
   const older = { ...member('2', null), isOlder: true } as const
   t.match(diagnose(facts([member('1', WELL), older, member('3', null)])), [

@@ -278,7 +278,7 @@ const notReady = ({ isReady, problems, diskRoom }: MemberReport): About[] =>
         {
           code: 'notReady',
           severity: 'critical',
-          text: `It is not serving: ${problems.join('; ') || 'the reason is not known'}.`,
+          text: `It is not ready: ${problems.join('; ') || 'the reason is not known'}.`,
           next: 'See its log for details: kvorum events',
         },
       ]
