@@ -79,10 +79,12 @@ export class VitalsMeter {
   #begin(): void {
     this.#delays.enable()
     this.#samples = [this.#sampleNow()]
-    this.#timer = setInterval(() => this.#sample(), SAMPLE_MS).unref()
+    // After a stall, this timer may run before the one that records it, and the reset in between would lose the stall.
+    this.#timer = setInterval(() => setImmediate(() => this.#sample()), SAMPLE_MS).unref()
   }
 
   #sample(): void {
+    if (this.#timer === null) return
     if (performance.now() - this.#askedAt > IDLE_MS) return this.close()
     this.#samples = [...this.#samples, this.#sampleNow()].slice(-WINDOW)
     // In a report, 0 means that nothing has been measured yet.
