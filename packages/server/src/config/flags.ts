@@ -20,8 +20,6 @@ import { RATE_FLAGS } from './rateFlags.js'
 import { TRACING_FLAGS } from './tracingFlags.js'
 import { WEBHOOK_FLAGS } from './webhookFlags.js'
 
-export const DEFAULT_CLUSTER_TOKEN = 'etcd-cluster'
-
 /** Less would be work without end; etcd does no less either. */
 const PROGRESS_MS_MIN = 100
 const progress = zeroIsDefault(
@@ -79,7 +77,7 @@ const MEMBER_FLAGS = {
     'A new member takes the place of a dead one without `member replace`. Includes --auto-join; set it on all members.',
   ),
   'initial-cluster-token': {
-    ...text(DEFAULT_CLUSTER_TOKEN, 'token', 'Distinguishes clusters that are created with the same URLs.'),
+    ...text('etcd-cluster', 'token', 'Distinguishes clusters that are created with the same URLs.'),
     verbatim: true,
   },
   'strict-reconfig-check': bool(true, 'Refuse membership changes that would put the quorum at risk.'),

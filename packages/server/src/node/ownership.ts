@@ -1,6 +1,5 @@
 import type { NodeId } from '@kvorum/model'
 import type { ServerConfig } from '../config/config.js'
-import { DEFAULT_CLUSTER_TOKEN } from '../config/flags.js'
 import type { Logger } from '../logging.js'
 import type { FoundingSettings } from '../founding/record.js'
 
@@ -60,7 +59,7 @@ export function claimsAnother(
         'members. Check --data-dir.'
 }
 
-/** Warns if the flags for a first start disagree with the data directory. `settings`: those of a founder's first start. */
+/** Tells what counts where the settings of a first start say something else by now. `settings`: of a founder, those of it. */
 export function tellWhatCounts(
   config: ServerConfig,
   logger: Logger,
@@ -76,13 +75,7 @@ export function tellWhatCounts(
       'the cluster uses peer URLs for this member that differ from --initial-advertise-peer-urls: ' +
         `change them with "kvorum member update ${self.toString(16)} --peer-urls=..."`,
     )
-  if (
-    settings === null ||
-    config.discovery !== null ||
-    namesNoCluster(config) ||
-    isAsFounded(config, settings)
-  )
-    return
+  if (settings === null || config.discovery !== null || isAsFounded(config, settings)) return
   logger.warn(
     {
       token: settings.initialClusterToken,
@@ -92,12 +85,6 @@ export function tellWhatCounts(
     'the --initial-... flags differ from those of the first start and are ignored: the data directory takes precedence',
   )
 }
-
-/** The founding flags have their defaults, as they do if they are left out after the first start. */
-const namesNoCluster = ({ initialCluster, initialClusterToken, initialSplitKeys }: ServerConfig): boolean =>
-  initialCluster.length === 1 &&
-  initialClusterToken === DEFAULT_CLUSTER_TOKEN &&
-  initialSplitKeys.length === 0
 
 const isAsFounded = (config: ServerConfig, settings: FoundingSettings): boolean =>
   JSON.stringify(partsOf(config)) === JSON.stringify(partsOf(settings))
