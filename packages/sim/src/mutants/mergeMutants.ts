@@ -103,7 +103,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     text: '(turn.now - left.applying.lacksRightSince)',
     replacement: 'Infinity',
     profile: 'faultless',
-    seeds: [9],
+    seeds: [73],
   },
   {
     id: 'M105',
@@ -144,7 +144,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     replacement: 'if (false)',
     profile: 'lateShifts',
     draw: 14,
-    seeds: [5],
+    seeds: [24],
     test: 'node/dist/test/secondCopy.test.js',
   },
   {
@@ -155,7 +155,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     replacement: 'Infinity : Infinity',
     profile: 'shiftChanges',
     draw: 14,
-    seeds: [46],
+    seeds: [99],
     test: 'node/dist/test/secondCopy.test.js',
   },
   {

@@ -87,7 +87,7 @@ export const MUTANTS: readonly Mutant[] = [
     ],
     profile: 'members',
     draw: 13,
-    seeds: [80],
+    seeds: [4],
     test: 'raft/dist/test/paper.test.js',
     breaks: 'I12',
   },
@@ -108,7 +108,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'Math.min(reachedBy(config.voters, match), reachedBy(config.outgoing, match))',
     replacement: 'reachedBy(config.voters, match)',
     profile: 'members',
-    seeds: [4],
+    seeds: [12],
     breaks: 'I8',
   },
   {
@@ -164,7 +164,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].flatMap(late => late.rows()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [44],
+    seeds: [74],
     breaks: BY_ITSELF,
   },
   {

@@ -450,7 +450,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [17],
+    seeds: [64],
     breaks: 'I64',
   },
   {
