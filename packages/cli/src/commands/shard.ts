@@ -212,12 +212,12 @@ const plan = defineRootVerb({
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: () => accepted(null),
-  ask: async connection => ({
-    names: await memberNames(connection),
-    // Only to explain an empty plan, which does not depend on it.
-    known: await listShards(connection).catch(() => null),
-    ...(await connection.call('kvorum.v1.Shard/Plan', {})),
-  }),
+  ask: async connection => {
+    const response = await connection.call('kvorum.v1.Shard/Plan', {})
+    if (response.steps.length > 0) return { names: await memberNames(connection), known: null, ...response }
+    // The list only explains an empty plan, so the command works without it.
+    return { names: { nodes: [] }, known: await listShards(connection).catch(() => null), ...response }
+  },
   json: ({ names: _names, known: _known, ...response }) => response,
   simple: (out, response) => {
     for (const step of response.steps) out.line(stepText(step, response.names))
