@@ -140,12 +140,13 @@ export class Overview {
     const node = this.#node
     const { alarms, metaVoters = [] } = node.status()
     const members = await Promise.all(node.members().map(member => this.#overviewOf(member)))
+    const view = node.shards()
     const facts = {
       cluster: node.cluster.toString(16),
       time: new Date().toISOString(),
       answeredBy: node.self.toString(16),
       members: members.sort((a, b) => (a.name < b.name ? -1 : 1)),
-      shards: this.#shards(leadersIn(members)),
+      shards: this.#shards(view, leadersIn(members)),
       alarms: alarms.map(({ member, alarm }) => ({
         member: member.toString(16),
         alarm: alarm === 'noSpace' ? 'NOSPACE' : 'CORRUPT',
@@ -153,7 +154,7 @@ export class Overview {
     }
     const elections = this.#events.electionsSince(Date.now() - ELECTIONS_MS)
     const known = { plan: node.shardPlan(), elections, metaVoters: metaVoters.map(id => id.toString(16)) }
-    return { ...facts, findings: diagnose({ ...facts, ...known, movingFrom: movingFrom(node.shards()) }) }
+    return { ...facts, findings: diagnose({ ...facts, ...known, movingFrom: movingFrom(view) }) }
   }
 
   async #overviewOf(member: Member): Promise<MemberOverview> {
@@ -189,8 +190,7 @@ export class Overview {
   }
 
   /** `told`: who says that it leads which shard. The node knows that of a shard elsewhere only while it sends requests there. */
-  #shards(told: ReadonlyMap<number, string>): ShardOverview[] {
-    const view = this.#node.shards()
+  #shards(view: ShardsView | null, told: ReadonlyMap<number, string>): ShardOverview[] {
     return (view?.shards ?? []).map(({ group, range, leader, replicas, logicalBytes, operation }) => ({
       id: group,
       from: writtenBytes(range.start),
