@@ -52,3 +52,16 @@ t.test('a replacement that stops halfway says what is known, and how to finish',
   t.match(await failed('one', { [ADD]: unknown }), /may have been added.* add one --peer-urls=http:..p:1$/)
   t.match(await failed('4', { [ADD]: refused }), /was not added.* add 4 --peer-urls=http:..p:4 --learner$/)
 })
+
+t.test('an addition that is refused because a member is down says what to do', async t => {
+  const answers = { [ADD]: new KvorumError('ERR_KV_UNHEALTHY', 'etcdserver: unhealthy cluster') }
+  const advice = 'while a voting member is down.*remove it if it is lost, then'
+  t.match(await play('member add five --peer-urls=http://p:5', answers), {
+    status: 1,
+    err: new RegExp(`${advice} try again.$`),
+  })
+  t.match(await play('member replace one', answers), {
+    status: 1,
+    err: new RegExp(`was not added.*${advice} run: kvorum member add one `),
+  })
+})

@@ -44,6 +44,7 @@ const TURNED_DOWN_CODES: ReadonlySet<ErrorCode> = new Set([
   'tooManyLeases',
   'tooManyRequests',
   'tooManyShards',
+  'unhealthy',
 ])
 
 /** ...and one that says under such a status that it does not know. */
@@ -96,11 +97,17 @@ export function classify(error: ServiceError, kind: CallKind): KvorumError {
   }
   const refusal = TOO_LARGE.test(details) ? 'requestTooLarge' : refusalOf(details)
   const outcome = kind === 'read' ? 'notApplied' : (toldOutcome(error) ?? likelyOutcome(grpcStatus, refusal))
-  const passing = (PASSING.has(grpcStatus) && refusal !== 'tooOld') || refusal === 'tooManyRequests'
   const code: KvorumErrorCode =
     refusal === null ? `ERR_KV_${Status[grpcStatus] ?? 'UNKNOWN'}` : codeOf(refusal)
-  const retryable = passing && outcome === 'notApplied'
+  const retryable = isWorthRetrying(grpcStatus, refusal, kind) && outcome === 'notApplied'
   return new KvorumError(code, details, { grpcStatus, outcome, retryable, cause: error })
+}
+
+function isWorthRetrying(grpcStatus: number, refusal: ErrorCode | null, kind: CallKind): boolean {
+  if (refusal === 'tooManyRequests') return true
+  // A membership change is refused until an operator starts or removes the member that is down.
+  if (refusal === 'unhealthy' && kind === 'write') return false
+  return PASSING.has(grpcStatus) && refusal !== 'tooOld'
 }
 
 /** A kvorum server says it beside the status. */

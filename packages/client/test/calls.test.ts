@@ -222,6 +222,18 @@ t.test('a write that was turned down says so, by a stable code', async t => {
   t.equal((await db.put('k', 'v')).revision, 7, 'not applied and passing: tried again')
 })
 
+t.test('a membership change that an unhealthy cluster refuses was not applied', async t => {
+  const server = await FakeServer.start(t)
+  const db = await clientOf(t, [server], { clock: new HastyClock() })
+  const ADD = 'etcdserverpb.Cluster/MemberAdd'
+  server.unary(ADD, () => ({ code: status.UNAVAILABLE, details: 'etcdserver: unhealthy cluster' }))
+  t.match(await failure(db.addMember(['http://p:4'])), {
+    code: 'ERR_KV_UNHEALTHY',
+    outcome: 'notApplied',
+  })
+  t.equal(server.count(ADD), 1)
+})
+
 t.test('what a server tells of the outcome counts for more than its status', async t => {
   const server = await FakeServer.start(t)
   const db = await clientOf(t, [server], { clock: new HastyClock() })

@@ -106,6 +106,12 @@ function printMemberFields(out: Printer, { header, members }: pb.MemberListRespo
   }
 }
 
+const isUnhealthy = (error: unknown): boolean =>
+  error instanceof Error && 'code' in error && error.code === 'ERR_KV_UNHEALTHY'
+
+const WHILE_ONE_IS_DOWN =
+  'No member can be added while a voting member is down; kvorum doctor shows which one. Start it, or remove it if it is lost'
+
 const ADD_FLAGS = {
   ...PEER_URLS,
   learner: toggle('Add the member as a learner, which has no vote until you promote it.'),
@@ -125,7 +131,11 @@ const add = defineClientCommand<typeof ADD_FLAGS, { name: string; peerURLs: stri
   },
   run: (io, globals, { name, ...request }) =>
     withConnection(io, globals, async connection => {
-      const response = await connection.call('etcdserverpb.Cluster/MemberAdd', request)
+      const response = await connection
+        .call('etcdserverpb.Cluster/MemberAdd', request)
+        .catch((error: unknown) => {
+          throw isUnhealthy(error) ? new Explained(error, `${WHILE_ONE_IS_DOWN}, then try again.`) : error
+        })
       const id = response.member?.ID ?? 0n
       const out = createPrinter(io, globals)
       printChange(
@@ -241,8 +251,12 @@ const replace = defineClientCommand<typeof NO_FLAGS, string>({
         isLearner: lost.isLearner,
       })
       const response = await added.catch((error: unknown) => {
-        const advice = mayHaveApplied(error) ? afterUnsureAddition : afterRefusedAddition
-        throw new Explained(error, advice(lost, newName))
+        throw new Explained(
+          error,
+          mayHaveApplied(error)
+            ? afterUnsureAddition(lost, newName)
+            : afterRefusedAddition(lost, newName, error),
+        )
       })
       const out = createPrinter(io, globals)
       const id = hex(response.member?.ID ?? 0n)
@@ -267,9 +281,9 @@ const afterUnsureAddition = (lost: pb.Member, name: string): string =>
   `Member ${hex(lost.ID)} was removed, and the new member may have been added. If kvorum member list shows an unstarted ` +
   `member at ${lost.peerURLs.join()}, start it with --initial-cluster-state=existing. Otherwise run: ${addAgain(lost, name)}`
 
-const afterRefusedAddition = (lost: pb.Member, name: string): string =>
-  `Member ${hex(lost.ID)} was removed, but the new member was not added. When the other members are healthy, run: ` +
-  addAgain(lost, name)
+const afterRefusedAddition = (lost: pb.Member, name: string, error: unknown): string =>
+  `Member ${hex(lost.ID)} was removed, but the new member was not added. ` +
+  `${isUnhealthy(error) ? WHILE_ONE_IS_DOWN : 'Fix the cause'}, then run: ${addAgain(lost, name)}`
 
 const moveLeader = defineClientCommand<typeof NO_FLAGS, bigint>({
   name: 'move-leader',
