@@ -196,3 +196,13 @@ t.test('hashes are equal on all members, of the newest and of older revisions', 
   t.equal(hashOf(first, 99), 'compacted')
   t.equal(hashOf(first, revision + 1), 'futureRevision')
 })
+
+t.test('every member logs once that an alarm was raised, and that it was cleared', async t => {
+  const cluster = new MiniCluster({})
+  const node = leader(cluster)
+  for (const change of ['raise', 'raise', 'clear', 'clear'] as const) cluster.ask(node, alarm(change, 2))
+  const logged = ({ notes }: MiniNode) => notes.flatMap(text => /^Alarm \w+ \w+/.exec(text) ?? [])
+  cluster.until(() => cluster.nodes.every(each => logged(each).length >= 2))
+  for (const each of cluster.nodes)
+    t.strictSame(logged(each), ['Alarm NOSPACE raised', 'Alarm NOSPACE cleared'])
+})

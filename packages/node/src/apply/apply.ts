@@ -57,7 +57,7 @@ import { isTransactional } from '../transactions/entries.js'
 import { answerFence, fenceHere, releaseFences } from '../transactions/fencing.js'
 import { waitForLocks } from '../transactions/lockOrder.js'
 import { answerAlarm, recheckAlarms } from '../requests/alarmChanges.js'
-import { alarmsChanged } from '../upkeep/alarms.js'
+import { alarmsChanged, logAlarmChanges } from '../upkeep/alarms.js'
 import { noteEnd, noteWrite } from '../watch/recentWrites.js'
 import { publish } from '../watch/publish.js'
 import { nextWindow, windowFetched } from './fetchWindow.js'
@@ -356,8 +356,7 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
     meta.config = entry.data
     meta.configIndex = entry.index
   }
-  const alarms = meta.alarms.version
-  const { shards: map, placement, auth, level } = meta
+  const { shards: map, placement, auth, level, alarms } = meta
   const command = entry.kind === 'normal' ? decodeMetaCommand(entry.data) : null
   const outcome = command === null ? DONE : applyMetaCommand(meta, command, metaAuthRevision(entry.data))
   oracleEntryApplied(turn, group, entry, command)
@@ -372,7 +371,8 @@ function applyToMeta(turn: Turn, group: Group, entry: Entry): Applied {
   turn.applyBytesLeft -= authChargeOf(auth, meta.auth)
   if (meta.shards !== map || meta.placement.shards !== placement.shards)
     turn.applyBytesLeft -= SHARD_CHARGE_BYTES * map.shards.length
-  if (meta.alarms.version !== alarms) {
+  if (meta.alarms.version !== alarms.version) {
+    logAlarmChanges(turn, alarms, meta.alarms)
     alarmsChanged(turn)
     tellRefused(turn)
   }

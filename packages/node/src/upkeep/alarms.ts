@@ -7,7 +7,7 @@ import { settleAlarms, type Settling } from '../requests/alarmChanges.js'
 import { routeCall } from '../requests/dispatch.js'
 import type { SpaceRefusal } from '../requests/spaceRefusals.js'
 import { leads, metaOf } from '../state/membership.js'
-import type { Group, NodeState, Turn } from '../state/state.js'
+import { note, type Group, type NodeState, type Turn } from '../state/state.js'
 import { bytesHeld, quotaLeft, ROOMY_SHARE } from '../state/shardQuota.js'
 
 /**
@@ -98,6 +98,23 @@ export function driveReclaim(turn: Turn, group: Group): void {
 export function alarmsChanged(turn: Turn): void {
   const held = bytesHeld(turn.state)
   for (const group of turn.state.groups.values()) driveGuard(turn, group, held)
+}
+
+const ALARM_RAISED: Readonly<Record<AlarmKind, string>> = {
+  noSpace: 'Alarm NOSPACE raised: writes that need space are refused until it is cleared',
+  corrupt: 'Alarm CORRUPT raised: requests are refused until it is cleared',
+}
+
+const ALARM_CLEARED: Readonly<Record<AlarmKind, string>> = {
+  noSpace: 'Alarm NOSPACE cleared',
+  corrupt: 'Alarm CORRUPT cleared',
+}
+
+export function logAlarmChanges(turn: Turn, before: Alarms, after: Alarms): void {
+  for (const { alarm, member } of after.active.filter(each => !isUp(before, each)))
+    note(turn, 'warn', ALARM_RAISED[alarm], { member: member.toString(16) })
+  for (const { alarm, member } of before.active.filter(each => !isUp(after, each)))
+    note(turn, 'info', ALARM_CLEARED[alarm], { member: member.toString(16) })
 }
 
 /** Part of the duties. */
