@@ -89,6 +89,8 @@ export interface MemberReport {
   readonly certificatesEnd: string | null
   /** When it last found damaged data on its disk; null or absent: it remembers none. */
   readonly lastDamage?: string | null
+  /** Why its last scheduled backup failed. Null or absent: it succeeded, or the member makes no backups. */
+  readonly backupFailure?: string | null
   /** Its view of the others. */
   readonly peers: readonly { readonly id: string; readonly isConnected: boolean }[]
   readonly replicas: readonly ReplicaReport[]

@@ -32,6 +32,8 @@ t.test("a member reads no data for a directory that holds another cluster's back
   t.equal(holds().length, 0)
   const metrics = await fetch(`${rig.url}/metrics`)
   t.match(await metrics.text(), /^kvorum_backup_failing 1$/m)
+  const report = await fetch(`${rig.url}/cluster`)
+  t.match(await report.text(), /"backupFailed".*Its last backup failed: .*holds a backup of cluster c1/)
 })
 
 async function backUpOtherCluster(path: string): Promise<void> {

@@ -136,6 +136,7 @@ t.test('the doctor finds one cause for each trouble', async t => {
     ['replicaLags', { replicas: [{ shard: 2, isLeader: false, lag: 50_000 }] }],
     ['clockDiffers', { time: '2026-01-01T00:00:09.000Z' }],
     ['certificateEnds', { certificatesEnd: '2026-01-03T00:00:00.000Z' }],
+    ['backupFailed', { backupFailure: 'no space left on device' }],
     ['watchersSlow', { slowWatchers: 1 }],
     ['notReady', { isReady: false, problems: ['group 1 is loading'] }],
     ['linkBroken', { peers: [{ id: '3', isConnected: false }] }],

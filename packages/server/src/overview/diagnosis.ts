@@ -150,6 +150,7 @@ function ownTroubles(report: MemberReport, now: number): About[] {
     ...lagging(report),
     ...wrongClock(report, now),
     ...oldCertificate(report, now),
+    ...failedBackup(report),
     ...slowWatchers(report),
     ...notReady(report),
   ]
@@ -259,6 +260,15 @@ function oldCertificate({ certificatesEnd }: MemberReport, now: number): About[]
       next: 'Replace the file; the member reloads it automatically',
     },
   ]
+}
+
+function failedBackup({ backupFailure }: MemberReport): About[] {
+  if (!backupFailure) return []
+  return warning(
+    'backupFailed',
+    `Its last backup failed: ${backupFailure.replace(/\.$/, '')}.`,
+    'Fix the cause, and check the directories in --backup-dirs. The member tries again within a minute',
+  )
 }
 
 function slowWatchers(report: MemberReport): About[] {

@@ -56,6 +56,7 @@ export class Overview {
   readonly #times: RevisionTimes
   readonly #tls: () => TlsStatus
   readonly #quotas: Quotas | null
+  #backupFailure: string | null = null
   #latest: { readonly at: number; readonly report: Promise<ClusterReport> } | null = null
 
   constructor(
@@ -77,6 +78,11 @@ export class Overview {
 
   close(): void {
     this.#vitals.close()
+  }
+
+  /** Why the last scheduled backup failed; null if it succeeded. */
+  setBackupFailure(reason: string | null): void {
+    this.#backupFailure = reason
   }
 
   cluster(): Promise<ClusterReport> {
@@ -133,7 +139,7 @@ export class Overview {
       this.#tls(),
       this.#quotas?.uses() ?? [],
     )
-    return { ...report, lastDamage: this.#events.lastDamage() }
+    return { ...report, lastDamage: this.#events.lastDamage(), backupFailure: this.#backupFailure }
   }
 
   async #gather(): Promise<ClusterReport> {

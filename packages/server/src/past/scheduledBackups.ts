@@ -75,7 +75,7 @@ export class ScheduledBackups {
       const due = (pieces.at(-1)?.takenAt ?? 0) + this.#plan.everyMs - Date.now()
       this.#metrics.setLatest(pieces.at(-1)?.takenAt)
       if (due > 0 && due <= this.#plan.everyMs) {
-        this.#metrics.setFailing(false)
+        this.#setFailure(null)
         return due
       }
       // Otherwise a restored cluster would read all its data at each retry, only to be refused.
@@ -94,15 +94,20 @@ export class ScheduledBackups {
       logger.info({ file: fileNameOf(piece), revision: piece.revision, bytes: piece.bytes }, 'Backup made')
       if (keepMs !== null)
         await removePieces(this.#place, outdated(await piecesIn(this.#place, firstTime), keepMs, Date.now()))
-      this.#metrics.setFailing(false)
+      this.#setFailure(null)
       return this.#plan.everyMs
     } catch (error) {
       if (this.#gone.signal.aborted) return 0
       const reason = isError(error) ? error.message : String(error)
-      this.#metrics.setFailing(true)
+      this.#setFailure(reason)
       logger.warn({ reason }, 'The backup failed and will be retried')
       return Math.min(AGAIN_MS, this.#plan.everyMs)
     }
+  }
+
+  #setFailure(reason: string | null): void {
+    this.#metrics.setFailing(reason !== null)
+    this.#edge.overview.setBackupFailure(reason)
   }
 
   readonly #fetch: Fetch = async since => {
