@@ -126,6 +126,20 @@ t.test('shard split', async t => {
   })
 })
 
+t.test('refusals of shard move and transfer name the member', async t => {
+  const nodes = [
+    { node_id: '10', name: 'n1' },
+    { node_id: '11', name: 'n2' },
+  ]
+  const told = (member: string): string =>
+    `kvorum: the replica cannot be placed there: member ${member} has no replica of shard 1`
+  const refusal = new KvorumError('ERR_KV_FAILED_PRECONDITION', told('b'))
+  const script = { answers: { [LIST]: { nodes }, [MOVE]: refusal, [TRANSFER]: refusal } }
+  for (const line of ['shard move 1 --from n2 --to n1', 'shard transfer 1 --to n2'])
+    t.match(await play(line, script), { status: 1, err: `Error: ${told('n2')}` })
+  t.match(await play('shard transfer 1 --to b', script), { err: `Error: ${told('b')}` })
+})
+
 t.test('shard move and transfer take names and ids', async t => {
   t.match(await play('shard move 1 --from b --to c', { answers }), {
     status: 0,

@@ -6,7 +6,15 @@ import { quote } from '../format/quote.js'
 import { ESCAPED_FLAG, givenBytes } from '../keyRange.js'
 import { accepted, rejected } from '../parsed.js'
 import { idleText } from './idlePlan.js'
-import { listShards, memberNamed, memberNames, nameOf, parseShard, type Names } from './shardNames.js'
+import {
+  listShards,
+  memberNamed,
+  memberNames,
+  nameOf,
+  parseShard,
+  throwAsTyped,
+  type Names,
+} from './shardNames.js'
 import { shardState } from './shardState.js'
 import { defineRootVerb, NO_FLAGS } from './verb.js'
 
@@ -124,7 +132,9 @@ const move = defineRootVerb({
   ask: async (connection, { shard, from, to }) => {
     const known = await listShards(connection)
     const ends = { from_id: memberNamed(known, from), to_id: memberNamed(known, to) }
-    return connection.call('kvorum.v1.Shard/Move', { shard, ...ends })
+    return connection
+      .call('kvorum.v1.Shard/Move', { shard, ...ends })
+      .catch((error: unknown) => throwAsTyped(error, known, [from, to]))
   },
   simple: (out, _, { shard, from, to }) =>
     out.line(
@@ -150,11 +160,12 @@ const transfer = defineRootVerb({
       ? rejected('--to is needed: the name or id of a member')
       : accepted({ shard: shard.value, to })
   },
-  ask: async (connection, { shard, to }) =>
-    connection.call('kvorum.v1.Shard/Transfer', {
-      shard,
-      to_id: memberNamed(await listShards(connection), to),
-    }),
+  ask: async (connection, { shard, to }) => {
+    const known = await listShards(connection)
+    return connection
+      .call('kvorum.v1.Shard/Transfer', { shard, to_id: memberNamed(known, to) })
+      .catch((error: unknown) => throwAsTyped(error, known, [to]))
+  },
   simple: (out, _, { shard, to }) => out.line(`Shard ${shard} is now led by ${to}`),
 })
 

@@ -1,3 +1,4 @@
+import { KvorumError } from '@kvorum/client'
 import type { pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
@@ -36,6 +37,15 @@ export function memberNamed({ nodes }: pb.ListShardsResponse, given: string): bi
   if (known === undefined)
     throw new Error(`there is no member "${given}"; kvorum node list shows all members`)
   return known.node_id
+}
+
+/** The server's refusals name members by id. Throws the same error, with these members as the user typed them. */
+export function throwAsTyped(error: unknown, known: pb.ListShardsResponse, typed: readonly string[]): never {
+  if (!(error instanceof KvorumError)) throw error
+  const names = new Map(typed.map(given => [hex(memberNamed(known, given)), given]))
+  const message = error.message.replace(/(?<=member )[0-9a-f]+(?= )/, id => names.get(id) ?? id)
+  const { code, grpcStatus, retryable, outcome } = error
+  throw new KvorumError(code, message, { grpcStatus, retryable, outcome, cause: error })
 }
 
 export interface Names {
