@@ -225,3 +225,22 @@ t.test('Ctrl-C during a command discards the rest of a paste', async t => {
     ['Put', 'Range', 'Range'],
   )
 })
+
+t.test('a pasted tab is text at every prompt, and a typed one completes', async t => {
+  const keyboard = new PassThrough()
+  const prompt = createPrompt(keyboard as never, new PassThrough().resume() as never)
+  const lineAfter = (keys: string): Promise<Typed> => {
+    keyboard.write(keys)
+    return prompt({
+      prompt: '',
+      history: [],
+      complete: async line => {
+        setImmediate(() => keyboard.write('\r'))
+        return [['get'], line]
+      },
+    })
+  }
+  t.strictSame(await lineAfter('ge\t'), { kind: 'line', line: 'get' })
+  t.strictSame(await lineAfter('put\tk "a\t\tb"\r'), { kind: 'line', line: 'put\tk "a\t\tb"' })
+  t.strictSame(await lineAfter('ge\t'), { kind: 'line', line: 'get' })
+})

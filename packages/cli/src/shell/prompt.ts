@@ -32,6 +32,10 @@ export function createPrompt(input: NodeJS.ReadStream, output: NodeJS.WriteStrea
     const next = pasted.shift()
     if (next !== undefined) return Promise.resolve(next)
     return new Promise(resolve => {
+      // node:readline tells a pasted tab from a typed one only for the first interface on a stream.
+      let isPaste = false
+      const notePaste = (keys: Buffer | string): void => void (isPaste = !String(keys).endsWith('\t'))
+      input.prependListener('data', notePaste)
       const lines = createInterface({
         input,
         output,
@@ -40,6 +44,7 @@ export function createPrompt(input: NodeJS.ReadStream, output: NodeJS.WriteStrea
         history: [...history],
         historySize: Math.max(history.length + 1, 1),
         completer: (line: string, done: (error: null, found: [string[], string]) => void) => {
+          if (isPaste) return done(null, [['\t'], ''])
           complete(line).then(
             found => done(null, found),
             () => done(null, [[], line]),
@@ -59,6 +64,7 @@ export function createPrompt(input: NodeJS.ReadStream, output: NodeJS.WriteStrea
       lines.on('line', line => take({ kind: 'line', line }))
       lines.on('SIGINT', () => take({ kind: 'interrupted' }))
       lines.on('close', () => {
+        input.off('data', notePaste)
         if (!isClosing) take({ kind: 'ended' })
         begun = typed?.kind === 'line' ? lines.line : ''
         resolve(typed ?? { kind: 'ended' })
