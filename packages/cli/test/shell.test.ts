@@ -1,3 +1,4 @@
+import { execFileSync, spawn } from 'node:child_process'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -243,4 +244,13 @@ t.test('a pasted tab is text at every prompt, and a typed one completes', async 
   t.strictSame(await lineAfter('ge\t'), { kind: 'line', line: 'get' })
   t.strictSame(await lineAfter('put\tk "a\t\tb"\r'), { kind: 'line', line: 'put\tk "a\t\tb"' })
   t.strictSame(await lineAfter('ge\t'), { kind: 'line', line: 'get' })
+})
+
+t.test('a history that is not a regular file, like /dev/null, keeps its permissions', async t => {
+  const path = join(t.testdir(), 'pipe')
+  execFileSync('mkfifo', ['-m', '666', path])
+  const writer = spawn('sh', ['-c', ': > "$0"', path])
+  t.teardown(() => void writer.kill())
+  t.strictSame(openHistory(path, () => undefined).lines, [])
+  t.equal(statSync(path).mode & 0o777, 0o666)
 })

@@ -1,4 +1,4 @@
-import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { quoteWord } from './words.js'
 
 const LINES_MAX = 1000
@@ -36,6 +36,8 @@ export function openHistory(path: string, say: (line: string) => void): History 
 
 function readLines(path: string): string[] {
   try {
+    // Run by root, the chmod below would lock everybody else out of /dev/null.
+    if (!statSync(path).isFile()) return []
     const all = readFileSync(path, 'utf8').split('\n').filter(Boolean)
     const newest = all.slice(-LINES_MAX)
     chmodSync(path, OWNER_ONLY)
