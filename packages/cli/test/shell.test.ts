@@ -254,3 +254,15 @@ t.test('a history that is not a regular file, like /dev/null, keeps its permissi
   t.strictSame(openHistory(path, () => undefined).lines, [])
   t.equal(statSync(path).mode & 0o777, 0o666)
 })
+
+t.test('a quoted value of very many lines in a script', async t => {
+  const value = '{"a": "b"}\n'.repeat(15_000)
+  for (const quoted of [`'${value}'`, `$'${value}'`, JSON.stringify(value).replaceAll('\\n', '\n')]) {
+    const { io, calls } = record({ input: `put 'k\n'"\n"\\\n2 ${quoted}\nget k` })
+    t.equal(await run(io, ['shell']), 0)
+    const { key, value: written } = calls[0]!.request as Record<'key' | 'value', Uint8Array>
+    t.equal(Buffer.from(key).toString(), 'k\n\n2')
+    t.ok(Buffer.from(value).equals(written))
+    t.equal(calls.length, 2)
+  }
+})

@@ -25,12 +25,15 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
     connect: options => shell.connections.connect(options),
   }
   let first = DONE
-  let [begun, begunAt] = ['', 0]
+  let [begun, begunAt, quote] = ['', 0, '']
   for await (const text of lines) {
     if (begun === '') begunAt = number
-    const line = `${begun}${text}`.replace(/^\ufeff/, '')
-    const split = splitLine(line)
+    const line = begun === '' ? text.replace(/^\ufeff/, '') : `${begun}${text}`
+    // Splitting the whole command again after each of its lines would take minutes for a long value.
+    const continued = quote === '' ? null : splitLine(`${quote}${text}`)
+    const split = continued?.kind === 'open' ? continued : splitLine(line)
     begun = split.kind === 'open' ? `${line}\n` : ''
+    quote = split.kind === 'open' ? split.quote : ''
     if (split.kind === 'open') continue
     const refused = split.kind === 'refused' ? split.reason : null
     const words = split.kind === 'words' ? split.words.map(word => word.text) : beforeHereDocument(line)

@@ -9,8 +9,11 @@ export interface Word {
 
 export type Split =
   | { readonly kind: 'words'; readonly words: readonly Word[] }
-  /** A quote is open, or a backslash ends the text: there is more to come. `last` is what there is of the last word. */
-  | { readonly kind: 'open'; readonly words: readonly Word[]; readonly last: Word }
+  /**
+   * A quote is open, or a backslash ends the text: there is more to come. `last` is what there is of the last word, and `quote`
+   * is the open quote, or '' for a backslash.
+   */
+  | { readonly kind: 'open'; readonly words: readonly Word[]; readonly last: Word; readonly quote: string }
   | { readonly kind: 'refused'; readonly reason: string }
 
 const PIECE =
@@ -33,8 +36,11 @@ export function splitLine(line: string): Split {
       if (OPERATOR.test(line[at]!)) return refusedOperator(line[at]!)
       PIECE.lastIndex = at
       const match = PIECE.exec(line)
-      if (match === null)
-        return { kind: 'open', words, last: { text: text + openText(line.slice(at)), from } }
+      if (match === null) {
+        const rest = line.slice(at)
+        const quote = /^(\$?'|")/.exec(rest)?.[0] ?? ''
+        return { kind: 'open', words, last: { text: text + openText(rest), from }, quote }
+      }
       const piece = textOf(match)
       if (piece === null) return { kind: 'refused', reason: `${match[0]} has an invalid escape` }
       text += piece
