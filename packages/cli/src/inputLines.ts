@@ -22,3 +22,10 @@ function lineOf(parts: readonly Uint8Array[]): string {
   const bytes = Buffer.concat(parts)
   return toByteText(bytes.at(-1) === RETURN ? bytes.subarray(0, -1) : bytes)
 }
+
+export const SAVE_AS_UTF8 = 'save the file as UTF-8, which PowerShell does with Out-File -Encoding utf8'
+
+const UTF16_MARKS = [Uint8Array.of(0xff, 0xfe), Uint8Array.of(0xfe, 0xff)].map(mark => toByteText(mark))
+
+/** Whether the line starts with the byte order mark of UTF-16, as files that Windows PowerShell writes do. */
+export const isUtf16 = (line: string): boolean => UTF16_MARKS.some(mark => line.startsWith(mark))

@@ -3,6 +3,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import t from 'tap'
+import { toByteText } from '#src/byteText.js'
 import { run } from '#src/run.js'
 import { hasSecret, openHistory } from '#src/shell/history.js'
 import { createPrompt, type Prompt, type Typed } from '#src/shell/prompt.js'
@@ -265,4 +266,14 @@ t.test('a quoted value of very many lines in a script', async t => {
     t.ok(Buffer.from(value).equals(written))
     t.equal(calls.length, 2)
   }
+})
+
+t.test('a script or a transaction in UTF-16 is refused with one message that says so', async t => {
+  const little = Buffer.from('\ufeffput a 1\r\nput b 2\r\n', 'utf16le')
+  for (const bytes of [little, Buffer.from(little).swap16()])
+    for (const command of ['shell', 'txn']) {
+      const { io, err } = record({ input: toByteText(bytes) })
+      t.equal(await run(io, [command]), 3)
+      t.match(err(), /^Error: .*the input is UTF-16: save the file as UTF-8.*$/)
+    }
 })

@@ -1,5 +1,6 @@
 import { isBase64 } from '@kvorum/model'
 import { isText, toByteText } from '../byteText.js'
+import { SAVE_AS_UTF8 } from '../inputLines.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
 
 /** A key and its value. */
@@ -19,10 +20,7 @@ const written = (bytes: Uint8Array): string | { readonly base64: string } => {
 
 /** The end of a sentence that begins with the line's number says what is wrong. */
 export function parsePairLine(line: string): Parsed<Pair> {
-  if (!isText(line) || /^\ufffe|\0/.test(line))
-    return rejected(
-      'is not UTF-8: save the file as UTF-8, which PowerShell does with Out-File -Encoding utf8',
-    )
+  if (!isText(line) || /^\ufffe|\0/.test(line)) return rejected(`is not UTF-8: ${SAVE_AS_UTF8}`)
   let found: unknown
   try {
     found = JSON.parse(line)

@@ -1,4 +1,5 @@
-import { DONE, FAILED, STOPPED } from '../exitStatus.js'
+import { BAD_INPUT, DONE, FAILED, STOPPED } from '../exitStatus.js'
+import { isUtf16, SAVE_AS_UTF8 } from '../inputLines.js'
 import type { Io } from '../io.js'
 import { beforeHereDocument, execute, leavesInput, type Shell } from './session.js'
 import { splitLine } from './words.js'
@@ -27,6 +28,10 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
   let first = DONE
   let [begun, begunAt, quote] = ['', 0, '']
   for await (const text of lines) {
+    if (number === 1 && isUtf16(text)) {
+      io.say(`Error: the input is UTF-16: ${SAVE_AS_UTF8}.`)
+      return BAD_INPUT
+    }
     if (begun === '') begunAt = number
     const line = begun === '' ? text.replace(/^\ufeff/, '') : `${begun}${text}`
     // Splitting the whole command again after each of its lines would take minutes for a long value.

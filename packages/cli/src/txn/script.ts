@@ -3,6 +3,7 @@ import { parseArguments } from '../arguments.js'
 import { DEL_FLAGS, delRequest } from '../commands/del.js'
 import { GET_FLAGS, getRequest } from '../commands/get.js'
 import { PUT_FLAGS, putRequest } from '../commands/put.js'
+import { isUtf16, SAVE_AS_UTF8 } from '../inputLines.js'
 import { accepted, rejected, type Parsed, type Rejected } from '../parsed.js'
 import { parseCompare } from './compare.js'
 import { splitWords } from './words.js'
@@ -72,6 +73,7 @@ export async function readScript(
   let part = 0
   begin(PARTS[0])
   for await (const line of lines) {
+    if (isUtf16(line)) return rejected(`the input is UTF-16: ${SAVE_AS_UTF8}`)
     if (line.trim() === '') {
       part++
       if (part === PARTS.length) break
