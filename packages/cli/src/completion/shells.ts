@@ -10,11 +10,10 @@ export type Shell = 'bash' | 'zsh' | 'fish' | 'powershell'
 const BASH = `_kvorum() {
   local line=\${COMP_LINE:0:COMP_POINT} word about IFS=$'\\n'
   line=\${line#*"\${COMP_WORDS[0]}"}
-  # What is in front of the last = or : stays as it is.
-  local current=\${COMP_WORDS[COMP_CWORD]} begun=\${line##*[[:blank:]]}
-  case $COMP_WORDBREAKS in *:*) ;; *) begun=\${begun//:/} ;; esac
-  case $current in [\\'\\"]*) begun='' ;; esac
-  local kept=\${begun%"\${begun##*[=:]}"}
+  # Bash replaces only $2: what comes before an =, :, @ or open quote stays as it is.
+  local lastWord='(\\\\.|[^[:blank:]"'\\''])*$'
+  [[ \${line%"$2"} =~ $lastWord ]]
+  local kept=\${BASH_REMATCH[0]}
   COMPREPLY=()
   while IFS=$'\\t' read -r word about; do
     if [ "$word" = :file ]; then

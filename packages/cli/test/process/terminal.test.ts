@@ -123,7 +123,8 @@ t.test('bash, zsh and fish complete commands, flags and keys', async t => {
     KVORUM_COMPLETION_TIMEOUT: '30s',
   }
   await kvorum(['shell'], {
-    input: 'put "with more" "first value"\nput x:y "second value"\nuser add alice:a',
+    input:
+      'put "with more" "first value"\nput x:y "second value"\nput to/ann@home third\nput "my a=b" fourth\nuser add alice:a',
     env,
   })
 
@@ -139,6 +140,8 @@ t.test('bash, zsh and fish complete commands, flags and keys', async t => {
       ["kvorum get 'with m\t", 'first value'],
       ['kvorum get with\\ \t', 'first value'],
       ['kvorum get x:\t', 'second value'],
+      ['kvorum get to/ann@h\t', 'third'],
+      ['kvorum get my\\ a=\t', 'fourth'],
       ['kvorum user get al\t', 'User: alice'],
     ] as const
     for (const [keys, answer] of cases) {
