@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ServiceError } from '@grpc/grpc-js'
 import { groupId, nodeId } from '@kvorum/model'
+import { MERGES_FROM_LEVEL } from '@kvorum/placement'
 import type { RpcName } from '@kvorum/protocol'
 import t, { type Test } from 'tap'
 import { bytes, withServer, type Caller, type RequestOf } from './caller.js'
@@ -11,6 +12,7 @@ import { until } from './harness.js'
 
 const LIST = 'kvorum.v1.Shard/List'
 const SPLIT = 'kvorum.v1.Shard/Split'
+const MERGE = 'kvorum.v1.Shard/Merge'
 const MOVE = 'kvorum.v1.Shard/Move'
 const TRANSFER = 'kvorum.v1.Shard/Transfer'
 const PLAN = 'kvorum.v1.Shard/Plan'
@@ -195,6 +197,24 @@ t.test('no move to a member that is down', t =>
     const down = 'kvorum: the replica cannot be placed there: member b0b is down'
     await refused(t, caller, MOVE, { shard: 1, from_id: node.self, to_id: OTHER_MEMBER }, 3, down)
     t.ok(node.seen.every(({ request }) => request.kind === 'barrier'))
+  }),
+)
+
+t.test('the first merge is refused while a member is down, and later ones are not', t =>
+  withServer(t, async (caller, { node }) => {
+    node.meta.shards = {
+      version: 4,
+      shards: [
+        { group: groupId(1), range: { start: bytes(''), end: bytes('m') }, epoch: 2, replicas: [] },
+        { group: groupId(3), range: { start: bytes('m'), end: null }, epoch: 2, replicas: [] },
+      ],
+    }
+    node.other.connected = false
+    await refused(t, caller, MERGE, { shard: 1, other: 3 }, 9, /needs all members, and two is down$/)
+    t.ok(node.seen.every(({ request }) => request.kind === 'barrier'))
+    node.level = MERGES_FROM_LEVEL
+    node.metaRefusal = 'shardBusy'
+    await refused(t, caller, MERGE, { shard: 1, other: 3 }, 9, /an operation on this shard is under way/)
   }),
 )
 

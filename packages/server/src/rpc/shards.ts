@@ -1,7 +1,13 @@
 import { setMaxListeners } from 'node:events'
 import { decodeReply, groupId, LIMITS, nodeId, ok, refuse, type NodeId, type Result } from '@kvorum/model'
 import type { GroupId, ShardsView, ShardView } from '@kvorum/model'
-import { encodeMetaCommand, replicasAfter, whyApart, type MetaCommand } from '@kvorum/placement'
+import {
+  encodeMetaCommand,
+  MERGES_FROM_LEVEL,
+  replicasAfter,
+  whyApart,
+  type MetaCommand,
+} from '@kvorum/placement'
 import { toShardDescription, toShardNode, toShardStep } from '@kvorum/protocol'
 import type { Edge } from '../edge/edge.js'
 import { requestOptions } from '../edge/requestOptions.js'
@@ -65,13 +71,22 @@ export const shardMerge: Unary<'kvorum.v1.Shard/Merge'> = async (edge, request, 
   if (!one.ok) return one
   if (!other.ok) return other
   // The meta group would refuse it as well, but asking raises the level of the cluster, which closes the way back.
-  const detail = whyApart(view.value.shards, one.value, other.value, ({ replicas }) => replicas)
+  const detail =
+    whyApart(view.value.shards, one.value, other.value, ({ replicas }) => replicas) ??
+    whyNoFirstMerge(edge, view.value)
   if (detail !== null) return refuse('mergeRefused', { detail })
   const begun = await command(edge, call, {
     kind: 'mergeShards',
     groups: [one.value.group, other.value.group],
   })
   return begun.ok ? ok({ header: clusterHeader(edge) }) : begun
+}
+
+/** The first merge raises the level of the cluster, so it would wait for every member that has ever started. */
+function whyNoFirstMerge({ node }: Edge, { nodes }: ShardsView): string | null {
+  const down = nodes.find(({ name, connected }) => name !== '' && !connected)
+  if (down === undefined || node.status().highestLevel >= MERGES_FROM_LEVEL) return null
+  return `the first merge in a cluster needs all members, and ${down.name} is down`
 }
 
 export const shardMove: Unary<'kvorum.v1.Shard/Move'> = async (edge, request, call) => {
