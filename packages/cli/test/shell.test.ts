@@ -81,6 +81,13 @@ t.test('the flags of the shell hold for every command that does not say otherwis
   t.equal(recorder.closed(), 2)
 })
 
+t.test('a script can choose its exit status', async t => {
+  const statusOf = (input: string): Promise<number> => run(record({ input }).io, ['shell'])
+  t.equal(await statusOf('exit 3\nget k'), 3)
+  t.equal(await statusOf('nonsense\nexit 0'), 0)
+  t.not(await statusOf('nonsense\nexit'), 0)
+})
+
 t.test('a password is asked for once, and is of its user alone', async t => {
   const input = 'get k\nget k --user ann\n'
   const recorder = record({ input, secrets: ['first', 'second'], env: { KVORUM_PASSWORD: '' } })

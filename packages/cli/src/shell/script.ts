@@ -1,7 +1,7 @@
 import { BAD_INPUT, DONE, FAILED, STOPPED } from '../exitStatus.js'
 import { isUtf16, SAVE_AS_UTF8 } from '../inputLines.js'
 import type { Io } from '../io.js'
-import { beforeHereDocument, execute, leavesInput, type Shell } from './session.js'
+import { beforeHereDocument, execute, leavesInput, statusToLeaveWith, type Shell } from './session.js'
 import { splitLine } from './words.js'
 
 /** Runs the lines of a file or a pipe. Goes on after a failure, unless told otherwise; the status is that of the first one. */
@@ -45,7 +45,7 @@ export async function runScript(shell: Shell, stopsAtFailure: boolean): Promise<
     const endedAt = number
     const { status, isStopped } =
       refused === null ? await runLine(shell, io, words) : { status: refuse(io, refused), isStopped: false }
-    if (status === null) return first
+    if (status === null) return statusToLeaveWith(words) ?? first
     if (status !== DONE) io.say(`That was line ${begunAt}.`)
     first ||= status
     if (isStopped) return first || STOPPED

@@ -22,6 +22,7 @@ export interface Shell {
 }
 
 const LEAVING = new Set(['exit', 'quit'])
+const STATUS_MAX = 255
 const PROMPT = 'kvorum> '
 const MORE = '> '
 const IGNORED = 'ignored> '
@@ -45,6 +46,12 @@ export async function execute(shell: Shell, io: Io, line: readonly string[]): Pr
     return failure?.status ?? DONE
   }
   return shell.run(io, argv)
+}
+
+/** The 3 of `exit 3`; null if the line gives no status. */
+export function statusToLeaveWith(line: readonly string[]): number | null {
+  const [, given = ''] = withoutProgram(line)
+  return /^\d+$/.test(given) ? Math.min(Number(given), STATUS_MAX) : null
 }
 
 /** Run as commands, the rest of a transaction would carry out both of its branches. */
@@ -137,7 +144,7 @@ async function runTyped(shell: Shell, prompt: Prompt, words: readonly string[]):
   })
   over.abort()
   if (terminations.some(({ aborted }) => aborted)) return STOPPED
-  if (status === LEFT) return DONE
+  if (status === LEFT) return statusToLeaveWith(words) ?? DONE
   const isInputOver = status === STOPPED || read.has('ended')
   if (!isInputOver && leavesInput(shell, words, status, read.has('line'))) await ignoreInput(io, prompt)
   return null
