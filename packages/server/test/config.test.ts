@@ -163,6 +163,7 @@ t.test('TLS: half a set of flags is refused', async t => {
   const peerCert = ['--peer-cert-file=c', '--peer-key-file=k']
   const cases: [string[], RegExp][] = [
     [[client], /^--listen-client-urls has an https URL, which needs --cert-file and --key-file\.$/],
+    [['--listen-metrics-urls=https://127.0.0.1:3'], /^--listen-metrics-urls has an https URL/],
     [peer, /^--listen-peer-urls has an https URL, which needs --peer-cert-file and --peer-key-file\.$/],
     [[client, '--cert-file=c'], /^--cert-file needs --key-file\.$/],
     [[client, '--key-file=k'], /^--key-file needs --cert-file\.$/],

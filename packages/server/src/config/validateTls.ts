@@ -74,6 +74,12 @@ export function validateTls(
   return accepted({ clientTls: client.value, peerTls: peer.value })
 }
 
+const CLIENT_LISTEN_FLAGS = ['listen-client-urls', 'listen-client-http-urls', 'listen-metrics-urls'] as const
+
+/** All three share one certificate. */
+const secureClientFlag = (values: FlagValues): string =>
+  `--${CLIENT_LISTEN_FLAGS.find(flag => values[flag].some(url => /^(https|unixs):/i.test(url))) ?? CLIENT_LISTEN_FLAGS[0]}`
+
 function validateSide(side: Side, values: FlagValues, listen: readonly NodeUrl[]): Parsed<TlsConfig | null> {
   const urls = `--listen-${side.side}-urls`
   const secure = listen.some(url => url.endpoint.secure)
@@ -82,7 +88,7 @@ function validateSide(side: Side, values: FlagValues, listen: readonly NodeUrl[]
   const given = side.cert !== '' || side.auto
   if (secure && !given)
     return rejected(
-      `${urls} has an https URL, which needs --${side.prefix}cert-file and --${side.prefix}key-file.`,
+      `${side.side === 'client' ? secureClientFlag(values) : urls} has an https URL, which needs --${side.prefix}cert-file and --${side.prefix}key-file.`,
     )
   if (!given) return accepted(null)
   if (!secure)
