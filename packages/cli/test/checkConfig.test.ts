@@ -125,3 +125,20 @@ t.test('the variables of the command are not reported as unknown', async t => {
   t.same(err().match(/KVORUM_\w+(?= is unknown)/g), ['KVORUM_NMAE'])
   t.match(out(), /^name: +one$/m)
 })
+
+t.test('two listeners on one port, and a new member that knows of nobody to join', async t => {
+  const checkNew = (...argv: string[]) => check(`--data-dir=${folder}/new`, ...argv)
+  t.match(await checkNew('--listen-metrics-urls=http://0.0.0.0:2379'), {
+    status: 2,
+    err: /--listen-client-urls and --listen-metrics-urls both use localhost:2379/,
+  })
+  t.match(await checkNew('--listen-metrics-urls=http://127.0.0.1:2380'), {
+    status: 2,
+    err: /--listen-metrics-urls and --listen-peer-urls both use 127.0.0.1:2380/,
+  })
+  t.match(await checkNew('--listen-metrics-urls=http://127.0.0.2:2379'), { status: 0 })
+  t.match(await checkNew('--initial-cluster-state=existing'), {
+    status: 2,
+    err: /needs --initial-cluster with/,
+  })
+})

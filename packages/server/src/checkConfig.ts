@@ -2,7 +2,7 @@ import { existsSync, statSync } from 'node:fs'
 import { readKeys } from './auth/jwtKeys.js'
 import type { ServerConfig } from './config/config.js'
 import { accepted, rejected, type Parsed } from './config/flag.js'
-import { hostPortOf, type ClientPlace, type Endpoint } from './config/urls.js'
+import { collide, hostPortOf, type ClientPlace, type Endpoint } from './config/urls.js'
 import { checkFoundData } from './dataDirectory.js'
 import { readKeyFile } from './encryption/keyFile.js'
 import { isBegun } from './foundData.js'
@@ -10,6 +10,7 @@ import { unreadableFile } from './founding/discovery.js'
 import { SYSTEM_NAMES, type Names } from './founding/names.js'
 import { agreeOnSelf } from './founding/ownEntry.js'
 import { SILENT } from './logging.js'
+import { NOBODY_TO_JOIN, othersOf } from './node/newcomer.js'
 import { earlierRefusal } from './replacement/refusedStore.js'
 import { isUnusable } from './replacement/unusableStore.js'
 import type { TlsConfig } from './tls/config.js'
@@ -38,7 +39,8 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
   const paths = checkWritablePaths(config)
   if (!paths.ok) return paths
   const begun = hasDirectory && isBegun(config.dataDir)
-  const problem = (await keyFilesProblem(config)) ?? (begun ? null : discoveryProblem(config))
+  const problem =
+    listenProblem(config) ?? (await keyFilesProblem(config)) ?? (begun ? null : firstStartProblem(config))
   if (problem !== null) return rejected(problem)
   const own = begun || config.discovery !== null ? accepted([]) : await checkOwnEntry(config, names)
   if (!own.ok) return own
@@ -63,8 +65,29 @@ async function checkOwnEntry(config: ServerConfig, names: Names): Promise<Parsed
   return agreed.isUnclear === true ? accepted([agreed.reason]) : agreed
 }
 
-const discoveryProblem = ({ discovery }: ServerConfig): string | null =>
-  discovery?.kind === 'service' ? unreadableFile(discovery) : null
+function firstStartProblem(config: ServerConfig): string | null {
+  const { discovery, initialClusterState } = config
+  if (discovery !== null) return discovery.kind === 'service' ? unreadableFile(discovery) : null
+  return initialClusterState === 'existing' && othersOf(config).length === 0 ? NOBODY_TO_JOIN : null
+}
+
+/** A start finds this out when it binds the second address. */
+function listenProblem({ listenClient, listenHttp, listenMetrics, listenPeer }: ServerConfig): string | null {
+  const addresses = (flag: string, places: readonly ClientPlace[]) =>
+    places.flatMap(at => (at.kind === 'address' ? [{ flag, at }] : []))
+  const all = [
+    ...addresses('--listen-client-urls', listenClient),
+    ...addresses('--listen-client-http-urls', listenHttp),
+    ...addresses('--listen-metrics-urls', listenMetrics),
+    ...listenPeer.map(at => ({ flag: '--listen-peer-urls', at })),
+  ]
+  for (const { flag, at } of all) {
+    const other = all.find(each => each.flag !== flag && collide(each.at, at))
+    if (other !== undefined)
+      return `${flag} and ${other.flag} both use ${hostPortOf(at)}: give each its own port.`
+  }
+  return null
+}
 
 /** What is wrong with the certificates and keys that the settings name; null: nothing. */
 async function keyFilesProblem(config: ServerConfig): Promise<string | null> {

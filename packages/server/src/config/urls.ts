@@ -134,6 +134,10 @@ function covers(one: Endpoint, other: Endpoint): boolean {
   return one.host === 'localhost' && (other.host === '127.0.0.1' || other.host === '::1')
 }
 
+/** They cannot both be bound. */
+export const collide = (one: Endpoint, other: Endpoint): boolean =>
+  covers(one, { ...other, secure: one.secure }) || covers(other, { ...one, secure: other.secure })
+
 /** Without those that another one answers for: they could not be bound beside it. */
 export function withoutCovered(endpoints: readonly Endpoint[]): readonly Endpoint[] {
   const kept: Endpoint[] = []

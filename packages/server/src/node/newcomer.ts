@@ -18,14 +18,13 @@ const LOOK_MS = 60_000
 /** How long a founder with --auto-join looks for a cluster that is there already: its network may be a moment behind it. */
 const LOOK_FIRST_MS = 5_000
 
+export const NOBODY_TO_JOIN =
+  '--initial-cluster-state=existing needs --initial-cluster with members of the cluster to join.'
+
 /** The place of a member that was added, or adds itself. */
 export async function newcomer(setup: NodeSetup, directory: DirectoryIdentity | null): Promise<Place> {
   const others = othersOf(setup.config)
-  if (others.length === 0) {
-    throw new StartError(
-      '--initial-cluster-state=existing needs --initial-cluster with members of the cluster to join.',
-    )
-  }
+  if (others.length === 0) throw new StartError(NOBODY_TO_JOIN)
   const answer = await askMembers(setup, others, directory, LOOK_MS)
   if (answer === null) {
     throw new StartError(`No member of the cluster to join answered at ${others.join(', ')}.`)
@@ -49,7 +48,7 @@ export async function placeAmongRunning(setup: NodeSetup): Promise<Place | null>
   return answer === null ? null : placeOf(answer, null)
 }
 
-const othersOf = ({ initialCluster, advertisePeerUrls }: ServerConfig): readonly string[] =>
+export const othersOf = ({ initialCluster, advertisePeerUrls }: ServerConfig): readonly string[] =>
   initialCluster.flatMap(({ peerUrls }) => peerUrls).filter(url => !advertisePeerUrls.includes(url))
 
 function placeOf(answer: Told, directory: DirectoryIdentity | null): Place {
