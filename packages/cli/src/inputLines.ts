@@ -2,18 +2,28 @@ import { toByteText } from './byteText.js'
 
 const NEWLINE = 0x0a
 const RETURN = 0x0d
+/** Enough for the largest request that a server can accept, with every byte escaped. */
+const LINE_MIB_MAX = 128
 
-/** Lines without their ends, as text that keeps every byte. The last one may lack its end. */
+/** Lines without their ends, as text that keeps every byte. The last one may lack its end. Throws at a line that is too long. */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string, void, undefined> {
   let begun: Uint8Array[] = []
+  let [number, begunBytes] = [1, 0]
   for await (const chunk of chunks) {
     let from = 0
     for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, from)) {
       yield lineOf([...begun, chunk.subarray(from, end)])
       begun = []
+      begunBytes = 0
+      number++
       from = end + 1
     }
     if (from < chunk.length) begun.push(chunk.subarray(from))
+    begunBytes += chunk.length - from
+    if (begunBytes > LINE_MIB_MAX * 2 ** 20)
+      throw new Error(
+        `line ${number} of the input is longer than ${LINE_MIB_MAX} MiB; check that this is the right file`,
+      )
   }
   if (begun.length > 0) yield lineOf(begun)
 }

@@ -79,6 +79,16 @@ t.test('lines of any bytes, in pieces of any size', async t => {
   t.same(await split(Buffer.of(), 1), [])
 })
 
+t.test('a line without end is refused', async t => {
+  const endless = async function* () {
+    yield Buffer.from('first\n')
+    for (const piece = Buffer.alloc(1 << 20, 'x'); ;) yield piece
+  }
+  const lines = linesOf(endless())
+  t.match(await lines.next(), { value: 'first' })
+  await t.rejects(lines.next(), /line 2 of the input is longer than 128 MiB/)
+})
+
 t.test('every command takes keys and values that are no text', async t => {
   const odd = toByteText(Buffer.from('d6d0', 'hex'))
   const rows: readonly (readonly [readonly string[], (request: never) => unknown[], string[]])[] = [

@@ -81,6 +81,14 @@ t.test('the flags of the shell hold for every command that does not say otherwis
   t.equal(recorder.closed(), 2)
 })
 
+t.test('a word can be as large as a value', async t => {
+  const value = 'x'.repeat(12 << 20)
+  for (const word of [value, `"${value}"`, `$'${value}'`]) {
+    const split = splitLine(`put k ${word}`)
+    t.ok(split.kind === 'words' && split.words[2]?.text === value)
+  }
+})
+
 t.test('a script can choose its exit status', async t => {
   const statusOf = (input: string): Promise<number> => run(record({ input }).io, ['shell'])
   t.equal(await statusOf('exit 3\nget k'), 3)

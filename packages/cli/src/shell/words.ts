@@ -16,8 +16,9 @@ export type Split =
   | { readonly kind: 'open'; readonly words: readonly Word[]; readonly last: Word; readonly quote: string }
   | { readonly kind: 'refused'; readonly reason: string }
 
+/** Ordinary characters are matched in runs: one repetition of a group for each would overflow the stack in a large value. */
 const PIECE =
-  /'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"|\$'((?:[^'\\]|\\[\s\S])*)'|\\([\s\S])|((?:[^ \t-\r'"\\$|&;<>]|\$(?!'))+)/y
+  /'([^']*)'|"([^"\\]*(?:\\[\s\S][^"\\]*)*)"|\$'([^'\\]*(?:\\[\s\S][^'\\]*)*)'|\\([\s\S])|([^ \t-\r'"\\$|&;<>]+|\$(?!'))/y
 const OPERATOR = /[|&;<>]/
 /** Not \s: a no-break or ideographic space is part of a word. */
 const SPACE = /[ \t-\r]/
