@@ -19,13 +19,21 @@ export interface CarriedOptions extends CallOptions {
   readonly needsNoSession?: boolean
 }
 
+/** Where a namespace is in the whole keyspace. */
+export interface Part {
+  /** The channel outside all namespaces. */
+  readonly whole: Channel
+  /** Includes the prefixes of the namespaces around it. */
+  readonly prefix: Uint8Array
+}
+
 /** What carries the calls of a client: the transport, or a namespace in front of it. */
 export interface Channel {
   readonly settings: Settings
   /** Aborted when the client is closed. */
   readonly closing: AbortSignal
-  /** Its keys are those of a namespace. */
-  readonly isPart?: boolean
+  /** Set if its keys are those of a namespace. */
+  readonly part?: Part | undefined
   unary<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,

@@ -42,7 +42,7 @@ export function fencedBy(channel: Channel, lock: Fence): Channel {
   return {
     settings: channel.settings,
     closing: channel.closing,
-    isPart: channel.isPart === true,
+    part: channel.part,
     stream: (method, use) => channel.stream(method, use),
     unary: async (method, request, kind, options) => {
       const write = kind === 'write' ? WRITES.get(method.path) : undefined

@@ -295,7 +295,7 @@ export class Keyspace {
    * the cluster also runs health checks against it.
    */
   register(service: Bytes, instance: Instance, options: RegisterOptions = {}): Promise<Registration> {
-    return register(this, service, instance, { ...options, isPart: this.#channel.isPart === true })
+    return register(this, service, instance, { ...options, isPart: this.#channel.part !== undefined })
   }
 
   /**

@@ -7,6 +7,30 @@ const ZERO: Uint8Array = new Uint8Array(1)
 
 /** Carries the same calls with `prefix` in front of each key, and takes it off the keys of the answers. */
 export function below(channel: Channel, prefix: Uint8Array): Channel {
+  const { onto, off } = changesFor(prefix)
+  const whole = channel.part?.whole ?? channel
+  const part = { whole, prefix: concatBytes(channel.part?.prefix ?? EMPTY, prefix) }
+  // Streams get all prefixes at once. If each namespace wrapped `encode`, they would be added in reverse order.
+  const streamed = changesFor(part.prefix)
+  return {
+    settings: channel.settings,
+    closing: channel.closing,
+    part,
+    unary: async (method, request, kind, options) =>
+      changed(off, await channel.unary(method, changed(onto, request), kind, options)),
+    stream: (method, use) =>
+      whole.stream(
+        {
+          path: method.path,
+          encode: request => method.encode(changed(streamed.onto, request)),
+          decode: bytes => changed(streamed.off, method.decode(bytes)),
+        },
+        use,
+      ),
+  }
+}
+
+function changesFor(prefix: Uint8Array): { readonly onto: Change; readonly off: Change } {
   const end = prefixEnd(prefix) ?? ZERO
   const isLast = (given: Uint8Array): boolean => given.length === 1 && given[0] === 0
   const onto: Change = {
@@ -19,22 +43,7 @@ export function below(channel: Channel, prefix: Uint8Array): Channel {
     end: given => given,
     has: key => Buffer.compare(key.subarray(0, prefix.length), prefix) === 0,
   }
-  return {
-    settings: channel.settings,
-    closing: channel.closing,
-    isPart: true,
-    unary: async (method, request, kind, options) =>
-      changed(off, await channel.unary(method, changed(onto, request), kind, options)),
-    stream: (method, use) =>
-      channel.stream(
-        {
-          path: method.path,
-          encode: request => method.encode(changed(onto, request)),
-          decode: bytes => changed(off, method.decode(bytes)),
-        },
-        use,
-      ),
-  }
+  return { onto, off }
 }
 
 interface Change {
