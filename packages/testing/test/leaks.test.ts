@@ -22,6 +22,7 @@ const USES: Record<string, (db: KvorumClient, signal: AbortSignal) => Promise<un
   'the first write of a client': (db, signal) => db.put('k', 'v', { signal }),
   'a lock': async (db, signal) => (await db.lock('l', { signal })).release(),
   'an election': async (db, signal) => (await db.campaign('e', 'me', { signal })).release(),
+  'a take': async (db, signal) => (await db.queue('q').add('job'), db.queue('q').take({ signal })),
   'a change stream': (db, signal) => readFirst(db.changeStream('s', 'k', { signal })),
   'a snapshot that fails': (db, signal) => readFirst(db.snapshot({ signal })).catch(() => undefined),
   'a list of instances': (db, signal) => readFirst(db.instances('api', { signal })),

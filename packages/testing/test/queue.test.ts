@@ -44,6 +44,38 @@ t.test('a take that is aborted while it claims a job gives the job back', async 
   })
 })
 
+t.test('closing a queue ends the takes that are waiting', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    const queue = db.queue('q')
+    const ended = each(2, () => t.rejects(queue.take(), { code: 'ERR_KV_CLOSED' }))
+    await clock.sleep(1_000)
+    await queue.close()
+    await queue.add('later')
+    await Promise.all(ended)
+    t.equal((await queue.take()).text(), 'later')
+  })
+})
+
+t.test('a take leaves its job to others, whenever its queue is closed', async t => {
+  await simulate(ONE_NODE, async ({ db, connect, clock }) => {
+    const outcomes = new Set<string>()
+    for (let ms = 0; !outcomes.has('taken'); ms += 0.5) {
+      await fill(db, 1)
+      const queue = db.queue('q', { ttl: 3_600 })
+      const taking = queue.take().then(
+        job => (job.signal.throwIfAborted(), 'taken'),
+        (error: KvorumError) => error.code,
+      )
+      await clock.sleep(ms)
+      await queue.close()
+      outcomes.add(await taking)
+      await using other = connect()
+      await (await other.queue('q').take()).done()
+    }
+    t.same([...outcomes], ['ERR_KV_CLOSED', 'taken'])
+  })
+})
+
 t.test('after a lost response a worker finds the job that it has claimed, and claims no other', async t => {
   await simulate(ONE_NODE, async ({ db, connect }) => {
     await fill(db, 3)

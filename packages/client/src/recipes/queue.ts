@@ -3,7 +3,7 @@ import { newId } from '../clock.js'
 import { isIndeterminate, KvorumError } from '../error.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
-import { unlessAborted } from '../linkedSignal.js'
+import { linkSignals, unlessAborted } from '../linkedSignal.js'
 import { wholeNumber } from '../numbers.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
@@ -71,6 +71,8 @@ export class Queue {
   #width = CANDIDATES_MIN
   /** Shared by all jobs that were taken through this object. */
   readonly #lease: SharedLease
+  /** Ends the takes that began since the last `close`. */
+  #closing = new AbortController()
 
   /** @internal */
   constructor(db: Keyspace, name: Bytes, options: QueueOptions) {
@@ -116,7 +118,8 @@ export class Queue {
     const hasWaited = (): boolean => this.#waits > waits
     // A bid that fails is withdrawn, so the next one cannot leave this take with two jobs.
     const willPass = (error: unknown): boolean => hasWaited() && (isOutage(error) || isLeaseGone(error))
-    return outlast(this.#db, () => this.#take(options, hasWaited), options.signal, willPass)
+    const { signal, unlink } = linkSignals(options.signal, this.#closing.signal)
+    return outlast(this.#db, () => this.#take({ signal }, hasWaited), signal, willPass).finally(unlink)
   }
 
   async #take(options: Wait, hasWaited: () => boolean): Promise<Job> {
@@ -171,11 +174,14 @@ export class Queue {
   }
 
   /**
-   * Releases all unfinished jobs that were taken through this object, and aborts their signals. The object stays usable,
-   * and a waiting `take` keeps waiting: to stop a worker, abort the signal of its `take` first.
+   * Releases all unfinished jobs that were taken through this object, and aborts their signals. Pending `take` calls
+   * reject with ERR_KV_CLOSED. The object stays usable.
    */
   close(): Promise<void> {
-    return this.#lease.close(new KvorumError('ERR_KV_CLOSED', 'the queue is closed'))
+    const reason = new KvorumError('ERR_KV_CLOSED', 'the queue is closed')
+    this.#closing.abort(reason)
+    this.#closing = new AbortController()
+    return this.#lease.close(reason)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
