@@ -70,6 +70,26 @@ t.test('a call is a span, and the server hears of it', async t => {
   t.equal(spans.length, 2, 'what is not sent is no call')
 })
 
+function fail(): never {
+  throw new Error('the exporter is broken')
+}
+
+for (const broken of ['startSpan', 'spanContext', 'setAttributes', 'setStatus', 'end'])
+  t.test(`a tracer whose ${broken} throws does not change the result of a call`, async t => {
+    const server = await FakeServer.start(t)
+    const fault = { [broken]: fail }
+    const working = tracerOf().tracer
+    const tracer: Tracer = {
+      startSpan: (...given) => ({ ...working.startSpan(...given), ...fault }),
+      ...fault,
+    }
+    await using db = await connect({ endpoints: server.endpoint, tracer })
+    server.unary(PUT, () => ({ header: { revision: 2 } }))
+    t.match(await db.put('k', 'v'), { revision: 2 })
+    server.unary(PUT, () => ({ code: status.NOT_FOUND, details: 'etcdserver: requested lease not found' }))
+    await t.rejects(db.put('k', 'v'), { code: 'ERR_KV_LEASE_NOT_FOUND' })
+  })
+
 t.test('without a trace there is nothing to tell', async t => {
   const server = await FakeServer.start(t)
   const heard: Metadata[] = []

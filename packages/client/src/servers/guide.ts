@@ -3,6 +3,7 @@ import type { CarriedOptions } from '../channel.js'
 import type { CallKind } from '../classify.js'
 import type { Endpoints } from '../endpoints.js'
 import { METHODS, type Method } from '../method.js'
+import { quietly } from '../quietly.js'
 import { CallSpan, type Tracer } from '../tracing.js'
 import type { Transport } from '../transport.js'
 import type { Ask } from './ask.js'
@@ -49,17 +50,18 @@ export class Guide {
     route: Route,
   ): Promise<Response> {
     route.suits ??= this.#toLeader(method.path, request, kind)
-    const span = this.#tracer === null ? null : new CallSpan(this.#tracer, method.path)
-    route.headers = span?.headers ?? null
+    const tracer = this.#tracer
+    const span = tracer && quietly(() => new CallSpan(tracer, method.path))
+    route.headers = span && quietly(() => span.headers)
     try {
       const answer = await this.#transport.unary(method, request, kind, options, route)
       route.ends(true)
       this.#leaders?.heard(termOf(answer))
-      span?.end(route.target, null)
+      if (span !== null) quietly(() => span.end(route.target, null))
       return answer
     } catch (error) {
       route.ends(isAnswer(error))
-      span?.end(route.target, error)
+      if (span !== null) quietly(() => span.end(route.target, error))
       throw error
     }
   }
