@@ -5,6 +5,7 @@ import { systemClock, type Clock } from './clock.js'
 import { invalid } from './error.js'
 import { positive, shown } from './numbers.js'
 import { checkNames } from './optionNames.js'
+import { quietly } from './quietly.js'
 import { checkDiscovery, type DiscoveryOptions } from './servers/discovery.js'
 import { checkStrategy, type Strategy } from './servers/strategy.js'
 import type { Tracer } from './tracing.js'
@@ -173,11 +174,18 @@ const takesSharedMessages = (options: ChannelOptions | undefined): boolean =>
 /** The client logs only when something fails, so a wrong logger would go unnoticed until the first outage. */
 function loggerOf(given: Logger | undefined): Logger {
   if (!given) return SILENT
-  if (typeof given.debug === 'function' || typeof given.warn === 'function') return given
+  if (typeof given.debug === 'function' || typeof given.warn === 'function') return guarded(given)
   throw invalid(
     `logger must have the methods debug, info, warn and error, as console does, but got ${shown(given)}`,
   )
 }
+
+const guarded = (logger: Logger): Logger => ({
+  debug: (facts, text) => quietly(() => logger.debug(facts, text)),
+  info: (facts, text) => quietly(() => logger.info(facts, text)),
+  warn: (facts, text) => quietly(() => logger.warn(facts, text)),
+  error: (facts, text) => quietly(() => logger.error(facts, text)),
+})
 
 function checkAuth(auth: AuthOptions): void {
   checkNames('auth', auth)

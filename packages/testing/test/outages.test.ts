@@ -37,6 +37,26 @@ async function outlastsOutage(t: Test, scenario: Scenario, expected: unknown): P
 
 const LONG = { timeoutMs: 2 * OUTAGE_MS, retry: { attemptsMax: Infinity } }
 
+t.test('a logger that throws does not keep calls, watches and leases from outlasting an outage', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ connect, clock, faults }) => {
+    const fail = t.captureFn((): void => {
+      throw new Error('the log is closed')
+    })
+    const db = connect({ logger: { debug: fail, info: fail, warn: fail, error: fail } })
+    const lease = await db.lease(20)
+    const watch = db.watch('k')
+    await watch.started
+    await clock.sleep(1_000)
+    faults.crash('node-1')
+    clock.timer(1_000, () => faults.heal())
+    t.equal(await db.get('k'), null)
+    await clock.sleep(30_000)
+    await db.put('k', 'v', { lease })
+    t.match(await watch[Symbol.asyncIterator]().next(), { value: { kind: 'put' } })
+    t.ok(fail.calls.length > 0)
+  })
+})
+
 t.test('a view whose history was compacted outlasts an outage', t =>
   outlastsOutage(
     t,
