@@ -1,6 +1,7 @@
-import { Client, connectivityState, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js'
+import { connectivityState, type ChannelCredentials, type ChannelOptions, type Client } from '@grpc/grpc-js'
 import type { Clock } from './clock.js'
 import { invalid } from './error.js'
+import { grpcClient } from './grpcClient.js'
 import { ownCalls, type OwnServer } from './ownCalls.js'
 import { Standing } from './servers/standing.js'
 
@@ -70,7 +71,7 @@ export class Endpoint implements Target {
 
   constructor(address: string, credentials: ChannelCredentials, options: ChannelOptions, clock: Clock) {
     this.address = address
-    this.client = new Client(address, credentials, { ...CHANNEL, ...options })
+    this.client = grpcClient(address, credentials, { ...CHANNEL, ...options })
     this.standing = new Standing(clock)
   }
 

@@ -120,6 +120,26 @@ t.test('the signal of a snapshot ends its wait for a token', async t => {
   t.equal(await ended(piece), controller.signal.reason)
 })
 
+t.test('a watch that is aborted while it opens leaves no stream on the server', async t => {
+  const { server, db } = await start(t, {})
+  const WATCH = 'etcdserverpb.Watch/Watch'
+  let open = 0
+  server.duplex(WATCH, stream => {
+    open++
+    stream.on('cancelled', () => open--)
+  })
+  server.unary(PUT, () => ({ header: { revision: 2 } }))
+  await db.put('k', 'v')
+  const controller = new AbortController()
+  const watch = db.watch('k', { signal: controller.signal })
+  controller.abort(new Error('enough'))
+  t.equal(await ended(watch.batches().next()), controller.signal.reason)
+  // The server gets the calls of one connection in order.
+  await db.put('k', 'v')
+  await until(() => open === 0, 'the stream to end')
+  t.equal(open, 0)
+})
+
 t.test('closing the client gives up the request for a token', async t => {
   const { server, db, clock } = await withoutToken(t)
   server.unary(AUTHENTICATE, () => (server.count(AUTHENTICATE) === 1 ? { token: 'first' } : 'silence'))
