@@ -118,6 +118,7 @@ const NAMES = {
   hashKv: { ...call, revision: true },
   snapshot: { signal: true },
   wait: { signal: true },
+  signalOnly: { signal: true },
   call,
   connect,
   discovery,
@@ -162,6 +163,7 @@ function checkSignal(given: unknown): void {
 const TITLES: Partial<Record<keyof typeof NAMES, string>> = {
   call: 'the options of a call',
   wait: 'the options of a wait',
+  signalOnly: 'the options of this call',
   txn: 'a transaction',
   comparison: 'a comparison',
 }

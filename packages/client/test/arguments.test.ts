@@ -66,6 +66,7 @@ t.test('what would mean something else is refused before anything is sent', asyn
     [put('v', { signal: new AbortController() }), /signal must be an AbortSignal.*not an object/],
     [() => js.lock('l', { signal: 5 }), /signal must be an AbortSignal/],
     [() => db.queue('q').take({ timeoutMs: 5 } as object), /a wait cannot have "timeoutMs".*signal/],
+    [() => db.queue('q').add('job', { timeoutMs: 5 } as object), /this call cannot have "timeoutMs".*signal/],
     [() => db.barrier('b').passed({ timeoutMs: 5 } as object), /a wait cannot have "timeoutMs".*signal/],
     [() => js.watch('k', { signal: new AbortController() }), /signal must be an AbortSignal/],
     [() => connect({ endpoints: server.endpoint, signal: {} as never }), /signal must be an AbortSignal/],

@@ -183,3 +183,9 @@ t.test('a read that keeps timing out gets longer attempts, so that a large one c
   t.equal(await after('ERR_KV_DEADLINE_EXCEEDED'), 8_000)
   t.equal(await after('ERR_KV_DEADLINE_EXCEEDED'), 16_000)
 })
+
+t.test('transact does not run its function if the signal is already aborted', async t => {
+  const { db } = await start(t, {})
+  const signal = AbortSignal.abort(new Error('enough'))
+  t.equal(await ended(db.transact(async () => t.fail('it ran'), { signal })), signal.reason)
+})

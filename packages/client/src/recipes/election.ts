@@ -39,6 +39,7 @@ export class Leadership extends Lock {
 
   /** Publishes a new value. Rejects with ERR_KV_LOCK_LOST if this client is no longer the leader. */
   async proclaim(value: Bytes, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    checkNames('signalOnly', options)
     const put = op.put(this.key, bytesOf('what a leader proclaims', value), { lease: this.#lease })
     const { signal } = options
     const call = ++this.#calls

@@ -91,6 +91,7 @@ export class Queue {
    * is lost; the job may then have been added.
    */
   async add(value: Bytes, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    checkNames('signalOnly', options)
     const key = concatBytes(this.#jobs, utf8(newId(this.#db.clock)))
     const txn = { compares: [compare.missing(key)], success: [op.put(key, bytesOf('a job', value))] }
     const call = options.signal === undefined ? {} : { signal: options.signal }

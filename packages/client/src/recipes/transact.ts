@@ -129,6 +129,7 @@ export async function transact<Result>(
   options: CallOptions,
 ): Promise<Result> {
   checkNames('call', options)
+  options.signal?.throwIfAborted()
   let turn: Turn | null = null
   try {
     for (let failures = 1; ; failures++) {
