@@ -2,9 +2,10 @@ import { request } from 'node:http'
 import { decodeInstance, refuse } from '@kvorum/model'
 import t, { type Test } from 'tap'
 import { verdictOn } from '#src/services/verdict.js'
+import { withServer } from './caller.js'
 import { running, until, type Running } from './harness.js'
 import { ask, openSession, withHistory } from './keys.js'
-import { PASSWORD, withUsers } from './users.js'
+import { after, PASSWORD, signIn, withUsers } from './users.js'
 
 interface Answer {
   readonly status: number
@@ -302,3 +303,26 @@ t.test('an unhealthy instance that registers again gets the full time to recover
   const instance = decodeInstance((await ask(server, 'GET', '/services/a/1')).bytes)!
   t.match(verdictOn(instance, 9, 'x', 160), { isDead: false, health: { state: 'unhealthy', since: 160 } })
 })
+
+t.test('a long poll outlasts its token, but not the password of its user', t =>
+  withServer(t, async (caller, server) => {
+    await withUsers(server)
+    const { meta, streams } = server.node
+    const root = { authorization: `Basic ${Buffer.from(`root:${PASSWORD}`).toString('base64')}` }
+    const pollWithExpiringToken = async () => {
+      const writer = { authorization: `Bearer ${(await signIn(caller, server)).tokens.writer}` }
+      const answer = send(server, 'GET', '/w?wait', undefined, writer)
+      await until(() => [...streams].some(({ watches }) => watches.size > 0), 'the long poll')
+      meta.auth = { ...meta.auth, tokens: new Map() }
+      t.equal((await send(server, 'GET', '/w', undefined, writer)).status, 401, 'a new request')
+      return { answer }
+    }
+    const first = await pollWithExpiringToken()
+    await ask(server, 'PUT', '/w/1', { Addr: address }, root)
+    t.strictSame(idsOf(await first.answer), ['1'])
+    const second = await pollWithExpiringToken()
+    meta.auth = after(meta.auth, { kind: 'userChangePassword', name: 'writer', password: Buffer.from('new') })
+    await ask(server, 'PUT', '/w/2', { Addr: address }, root)
+    t.match(await second.answer, { status: 401, body: { code: 'authTokenInvalid' } })
+  }),
+)

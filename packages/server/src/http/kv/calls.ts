@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { ok, refuse, type KvError, type Result } from '@kvorum/model'
 import type { Codec, Init, RequestRpc } from '@kvorum/protocol'
+import type { Caller } from '../../auth/authService.js'
 import type { Edge } from '../../edge/edge.js'
 import { unaryRunner } from '../../edge/traced.js'
 import { askNode, type Answered } from '../../rpc/forward.js'
@@ -41,7 +42,7 @@ export const unaryNamed = (name: RequestRpc): AnyUnary => UNARY.get(name)!
 
 /**
  * `signal` aborts when the client has gone. `staysOpen`: the request goes on to wait for changes, so a large read gives its share of
- * the budget back at once.
+ * the budget back at once, and later calls are allowed even if the token has expired since.
  */
 export function callsOf(
   edge: Edge,
@@ -52,12 +53,20 @@ export function callsOf(
 ): Calls {
   const runUnary = unaryRunner(edge, callerOf)
   const basic = basicOf(request.headers.authorization)
-  const meta = async (): Promise<Result<CallMeta>> => {
+  const signedIn = async (): Promise<Result<CallMeta>> => {
     const sent = metaOf(request)
     if (basic === null || edge.node.auth()?.enabled !== true) return ok(sent)
     const token = await logins.tokenOf(basic, sent)
     return token.ok ? ok({ ...sent, token: token.value }) : token
   }
+  let admitted: CallMeta | null = null
+  const lasting = async (): Promise<Result<CallMeta>> => {
+    if (admitted !== null) return ok(admitted)
+    const caller = await signedIn()
+    if (caller.ok) admitted = await withUser(edge, caller.value)
+    return admitted === null ? caller : ok(admitted)
+  }
+  const meta = staysOpen ? lasting : signedIn
   const run = async <Value>(
     rpc: AnyUnary,
     message: object,
@@ -76,9 +85,19 @@ export function callsOf(
     if (result.ok || !again || !isOldToken(result.error)) return result
     // Its client has a password and no other token: another one is got for it.
     await logins.forget(basic!, caller.value)
+    admitted = null
     return run(rpc, message, false)
   }
   return { run, meta, ask: (name, message) => run(unaryNamed(name), message) }
+}
+
+/** Adds the user that the token names now. Null: it names nobody, or authentication is off. */
+async function withUser({ auth, node }: Edge, meta: CallMeta): Promise<(CallMeta & Caller) | null> {
+  const state = node.auth()
+  if (state?.enabled !== true) return null
+  const name = await auth.nameOf(node, meta, state)
+  const admitted = name.ok ? state.users.get(name.value) : undefined
+  return admitted === undefined ? null : { admitted, ...meta }
 }
 
 const isOldToken = ({ code, outcome }: KvError): boolean =>
