@@ -200,7 +200,9 @@ t.test('a watch that the node cancels ends with the reason', async t => {
     await watching(server, 1)
     const [stream] = server.node.streams
     stream!.deliver({ kind: 'canceled', header: server.node.header, watchId: 0, reason, compactRevision: 0 })
-    t.match(await waiting, { status, body: { code } }, code)
+    const answer = await waiting
+    t.match(answer, { status, body: { code } }, code)
+    t.notMatch(answer.text, /rpc error|etcdserver/, 'without the text for gRPC clients')
   }
 })
 

@@ -110,7 +110,7 @@ function openWatch(edge: Edge, out: StreamOut<unknown>): StreamIn<unknown> {
 function whyEnded(response: Extract<WatchResponse, { kind: 'refused' | 'canceled' }>): KvError {
   const { compactRevision, reason } = response
   if (compactRevision > 0) return refuse('compacted', { compactRevision }).error
-  return refuse(response.kind === 'refused' ? response.code : codeOf(reason), { detail: reason }).error
+  return refuse(response.kind === 'refused' ? response.code : codeOf(reason)).error
 }
 
 /** What ends a watch that has begun, other than that its user may no longer see the keys. */
