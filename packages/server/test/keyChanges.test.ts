@@ -231,3 +231,18 @@ t.test('a long poll that arrives while the server stops leaves no timers', async
   await stopped
   t.ok(timers() <= before, 'nothing keeps the process alive')
 })
+
+t.test('If-None-Match and If-Match apply to the value that a long poll returns', async t => {
+  await using server = await running()
+  await ask(server, 'PUT', '/a', '1')
+  const poll = (headers: Record<string, string>) => ask(server, 'GET', '/a?wait&after=1', undefined, headers)
+  t.match(await poll({ 'if-none-match': '"2"' }), { status: 304 })
+  t.match(await poll({ 'if-none-match': '"1"' }), { status: 200, text: '1' })
+  t.match(await poll({ 'if-match': '"1"' }), { status: 412 })
+  const next = ask(server, 'GET', '/a?wait', undefined, { 'if-none-match': '"2"' })
+  const unmet = ask(server, 'GET', '/a?wait', undefined, { 'if-match': '"2"' })
+  await watching(server, 2)
+  await ask(server, 'PUT', '/a', '2')
+  t.match(await next, { status: 200, text: '2' }, 'a matching ETag does not end the wait')
+  t.match(await unmet, { status: 412 })
+})

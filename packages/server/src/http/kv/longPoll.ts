@@ -1,11 +1,12 @@
 import { pointRange, prefixRange, refuse, type KvError, type WatchEvent } from '@kvorum/model'
 import { emptyAnswer, jsonAnswer, revisionHeader, type Answer } from './answer.js'
+import { conditionOf } from './conditions.js'
 import { eventOf } from './entries.js'
 import { beginning, follow, type Stretch } from './follow.js'
 import type { Exchange } from './operation.js'
 import { problemOf } from './problem.js'
 import { readKey } from './reads.js'
-import { missing, valueAnswer } from './value.js'
+import { missing, valueUnder } from './value.js'
 
 export interface Wait {
   /** Null: what happens from now on. */
@@ -15,12 +16,13 @@ export interface Wait {
 
 /** Answers when a key has changed, with what it has become. */
 export async function waitForKey(exchange: Exchange, { after, seconds }: Wait): Promise<Answer> {
-  const { calls, key } = exchange
+  const { calls, key, request } = exchange
+  const condition = conditionOf(request.headers)
   const now = await readKey(calls, key)
   if (!now.ok) return problemOf(now.error)
   const { kv, revision } = now.value
   if (after !== null && after > revision) return problemOf(refuse('futureRevision').error)
-  if (after !== null && kv !== null && kv.mod > after) return valueAnswer(now.value)
+  if (after !== null && kv !== null && kv.mod > after) return valueUnder(condition, now.value)
   if (after !== null && kv === null && after > 0) {
     const then = await readKey(calls, key, after)
     if (!then.ok) return problemOf(then.error)
@@ -29,13 +31,16 @@ export async function waitForKey(exchange: Exchange, { after, seconds }: Wait): 
   if (after !== null && kv !== null && kv.mod < after && after < revision) {
     // A restore brings back older values and compacts the history, so the client may have another value than this.
     const then = await readKey(calls, key, after)
-    if (!then.ok) return then.error.code === 'compacted' ? valueAnswer(now.value) : problemOf(then.error)
+    if (!then.ok)
+      return then.error.code === 'compacted' ? valueUnder(condition, now.value) : problemOf(then.error)
   }
   const news = await firstNews(exchange, { range: pointRange(key), after: revision }, seconds)
   if (news.kind === 'refused') return problemOf(news.error)
   if (news.kind === 'nothing') return unchanged(news.revision)
   const last = news.events.at(-1)!
-  return last.kind === 'put' ? valueAnswer({ kv: last.kv, revision: last.kv.mod }) : missing(last.kv.mod)
+  return last.kind === 'put'
+    ? valueUnder(condition, { kv: last.kv, revision: last.kv.mod })
+    : missing(last.kv.mod)
 }
 
 /** Answers when any key below the prefix has changed, with the changes: none is left out from one call to the next. */
