@@ -1,3 +1,4 @@
+import { request } from 'node:http'
 import { LIMITS, refuse } from '@kvorum/model'
 import t, { type Test } from 'tap'
 import { dial, running, until } from './harness.js'
@@ -359,4 +360,18 @@ t.test('a star in quotes is refused, and overwrites nothing', async t => {
   const answer = await ask(server, 'PUT', '/a', '2', { 'if-none-match': '"*"' })
   t.match(answer, { status: 400, body: { detail: 'write the * in If-None-Match without quotes' } })
   t.equal((await ask(server, 'GET', '/a')).text, '1')
+})
+
+t.test('a request may name the whole URL, as it does for a proxy', async t => {
+  await using server = await running()
+  for (const key of ['a/b', 'key']) {
+    const status = await new Promise((resolve, reject) => {
+      const options = { method: 'PUT', path: `${server.url}/kv/${key}` }
+      request(server.url, options, answer => resolve(answer.resume().statusCode))
+        .on('error', reject)
+        .end('x')
+    })
+    t.equal(status, 201)
+  }
+  t.strictSame((await ask(server, 'GET', '/?prefix&keys')).body?.keys, ['a/b', 'key'])
 })
