@@ -3,6 +3,7 @@ import t from 'tap'
 import { fetchFrom } from '#src/backup/fetch.js'
 import { parseArguments } from '#src/arguments.js'
 import { GLOBALS, type GlobalValues } from '#src/globals.js'
+import type { Io } from '#src/io.js'
 import { parseTime, timeOf } from '#src/past/moment.js'
 import { run } from '#src/run.js'
 import { pair, record } from './fakes.js'
@@ -139,4 +140,27 @@ t.test('history waits for the newest version, although etcd 3.4 reports progress
   })
   t.equal(await run(io, ['history', 'k']), 0)
   t.equal(out(), '3  version 1  "v"\n')
+})
+
+t.test('a revert that fails halfway says what it has changed', async t => {
+  const kvs = Array.from({ length: 150 }, (_, i) => pair(`k${1000 + i}`, 'v'))
+  const written = { 'etcdserverpb.KV/Txn': { succeeded: true } }
+  const { io, err } = record({ answers: written })
+  const past = record({ answers: { 'etcdserverpb.KV/Range': { kvs, more: true } } })
+  const connect: Io['connect'] = async options => {
+    const [now, before] = [await io.connect(options), await past.io.connect(options)]
+    return {
+      ...now,
+      call: async (name, request) => {
+        const { revision, skip_count: isLaterPage } = request as { revision?: number; skip_count?: boolean }
+        if (isLaterPage === true) throw new KvorumError('ERR_KV_COMPACTED', 'compacted')
+        return (revision === 5 ? before : now).call(name, request)
+      },
+    }
+  }
+  t.equal(await run({ ...io, connect }, ['revert', '--prefix', 'k', '--to=5']), 1)
+  t.equal(
+    err(),
+    'Error: compacted\nThe revert is incomplete: it stopped after setting 100 keys back to revision 5.',
+  )
 })

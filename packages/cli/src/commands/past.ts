@@ -1,5 +1,6 @@
 import { defineClientCommand, type Command } from '../command.js'
 import { DONE, FAILED } from '../exitStatus.js'
+import { Explained } from '../explained.js'
 import { toggle } from '../flag.js'
 import { quote } from '../format/quote.js'
 import type { Io } from '../io.js'
@@ -125,21 +126,37 @@ const revert = defineClientCommand<typeof REVERT_FLAGS, Reverted>({
   run: (io, globals, { range, to: when, isTrial }) =>
     withConnection(io, globals, async connection => {
       const to = await revisionOf(connection, when, range.key)
-      const reverter = new Reverter(connection)
-      for await (const difference of differences(connection, range, to, 0, sameValueAndLease)) {
-        if (isTrial) await print(io, { ...difference, before: difference.after, after: difference.before })
-        else await reverter.take(difference)
-      }
-      if (isTrial) return DONE
-      await reverter.flush()
-      const { reverted, changedMeanwhile } = reverter
-      io.say(`Reverted ${reverted} ${reverted === 1 ? 'key' : 'keys'} to revision ${to}.`)
-      for (const key of reverter.withoutLease)
-        io.say(`Warning: ${quote(key)} will no longer expire, because its lease has ended.`)
-      for (const key of changedMeanwhile)
-        io.say(`Skipped, because another client has just changed it: ${quote(key)}`)
-      return changedMeanwhile.length === 0 ? DONE : FAILED
+      const found = differences(connection, range, to, 0, sameValueAndLease)
+      if (!isTrial) return revertAll(io, new Reverter(connection), found, to)
+      for await (const { key, before, after } of found) await print(io, { key, before: after, after: before })
+      return DONE
     }),
 })
+
+async function revertAll(
+  io: Io,
+  reverter: Reverter,
+  found: AsyncIterable<Difference>,
+  to: number,
+): Promise<number> {
+  const keys = (): string => `${reverter.reverted} ${reverter.reverted === 1 ? 'key' : 'keys'}`
+  try {
+    for await (const difference of found) await reverter.take(difference)
+    await reverter.flush()
+    io.say(`Reverted ${keys()} to revision ${to}.`)
+  } catch (error) {
+    if (reverter.reverted === 0) throw error
+    throw new Explained(
+      error,
+      `The revert is incomplete: it stopped after setting ${keys()} back to revision ${to}.`,
+    )
+  } finally {
+    for (const key of reverter.withoutLease)
+      io.say(`Warning: ${quote(key)} will no longer expire, because its lease has ended.`)
+    for (const key of reverter.changedMeanwhile)
+      io.say(`Skipped, because another client has just changed it: ${quote(key)}`)
+  }
+  return reverter.changedMeanwhile.length === 0 ? DONE : FAILED
+}
 
 export const pastCommands: readonly Command[] = [history, diff, revert]
