@@ -101,3 +101,14 @@ t.test('in the shell, Ctrl-C twice does not take the lock from a command that st
   const prompt = async () => ({ kind: 'ended' }) as const
   t.equal(await runInterruptibly(io, connections, prompt, own => run(own, ['lock', 'l', 'job'])), 7)
 })
+
+t.test('a lost lock is reported with its cause', async t => {
+  const { io, err } = record()
+  const signal = AbortSignal.abort(new Error('lease 7 has expired or was revoked'))
+  const connect: Io['connect'] = async options => {
+    const connection = await io.connect(options)
+    return { ...connection, lock: async (...asked) => ({ ...(await connection.lock(...asked)), signal }) }
+  }
+  t.equal(await run({ ...io, connect }, ['lock', 'l']), 1)
+  t.match(err(), /was lost \(its lease has expired or was revoked\)/)
+})

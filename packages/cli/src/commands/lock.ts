@@ -103,9 +103,9 @@ async function holdUntil(io: Io, held: HeldLock, stop: AbortSignal): Promise<num
   const either = AbortSignal.any([stop, held.signal])
   if (!either.aborted) await new Promise(resolve => either.addEventListener('abort', resolve, { once: true }))
   if (held.signal.aborted) {
-    io.say(
-      'Error: the lock or leadership was lost, because no server could be reached in time. Another client may have it now.',
-    )
+    // The client has the id in decimal, which no command accepts.
+    const cause = (held.signal.reason as Error).message.replace(/\blease \d+/, 'its lease')
+    io.say(`Error: the lock or leadership was lost (${cause}). Another client may have it now.`)
     return FAILED
   }
   await held.release()
