@@ -112,3 +112,14 @@ t.test('a lost lock is reported with its cause', async t => {
   t.equal(await run({ ...io, connect }, ['lock', 'l']), 1)
   t.match(err(), /was lost \(its lease has expired or was revoked\)/)
 })
+
+t.test('a failure to release the lock does not hide that the command succeeded', async t => {
+  const { io, err } = record()
+  const release = (): Promise<void> => Promise.reject(new Error('no server can be reached'))
+  const connect: Io['connect'] = async options => {
+    const connection = await io.connect(options)
+    return { ...connection, lock: async (...asked) => ({ ...(await connection.lock(...asked)), release }) }
+  }
+  t.equal(await run({ ...io, connect }, ['lock', 'l', 'job']), 1)
+  t.match(err(), /no server can be reached\nThe command job succeeded, but the lock could not be released/)
+})

@@ -4,6 +4,7 @@ import { isText } from '../byteText.js'
 import { defineClientCommand, type Command } from '../command.js'
 import { DONE, FAILED } from '../exitStatus.js'
 import type { Connection, HeldLock } from '../connection.js'
+import { Explained } from '../explained.js'
 import { count, toggle } from '../flag.js'
 import { printAnswer } from '../format/answer.js'
 import { createPrinter, printPair, type Printer } from '../format/printer.js'
@@ -76,7 +77,12 @@ async function runLocked(
     // As etcdctl: whoever asks for the status means the command.
     return failure.status
   }
-  await held.release()
+  await held.release().catch((error: unknown) => {
+    throw new Explained(
+      error,
+      `The command ${command[0]} succeeded, but the lock could not be released. It ends with its TTL.`,
+    )
+  })
   return held.signal.aborted ? FAILED : DONE
 }
 
