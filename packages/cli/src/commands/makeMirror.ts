@@ -6,7 +6,7 @@ import { count, duration, key, text, toggle, type FlagValues } from '../flag.js'
 import { quote } from '../format/quote.js'
 import type { Io } from '../io.js'
 import { ESCAPED_FLAG, givenBytes, keyRange, type RequestedRange } from '../keyRange.js'
-import { mirror, type MirrorPlan } from '../mirror/mirror.js'
+import { mirror, type MirrorPlan, type Told } from '../mirror/mirror.js'
 import { checkNotOwnSource } from '../mirror/ownSource.js'
 import { runLasting } from '../mirror/runLasting.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
@@ -68,7 +68,7 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
       withConnection(io, there, async target => {
         const from = givenPrefix(flags)
         const to = silent.target(from)
-        await checkNotOwnSource(io, source, target, { from, to, name: flags.name })
+        const check = await checkNotOwnSource(io, source, target, { from, to, name: flags.name })
         if (flags.name !== '') {
           const lasting = { name: flags.name, replaces: flags.replace, compareMs: flags['compare-every'] }
           const sides = [
@@ -84,7 +84,7 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
           io.write(`${copied}\n`)
         }, TELL_MS)
         try {
-          await mirror(source, target, plan, {
+          const told: Told = {
             copied: (keys, total) => {
               copied += keys
               progress.tell({ amount: copied, share: total === null ? undefined : copied / total })
@@ -94,7 +94,8 @@ export const makeMirror = defineClientCommand<typeof FLAGS, Prepared>({
               if (failures === 1) io.say(`The destination refuses a write; trying again (${reason}).`)
               return io.pause(AGAIN_MS)
             },
-          })
+          }
+          await mirror(source, target, plan, told, check)
           return FAILED
         } finally {
           clearInterval(timer)

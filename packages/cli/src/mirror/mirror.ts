@@ -3,6 +3,7 @@ import type { Init, pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import type { RequestedRange } from '../keyRange.js'
 import { isPassing } from '../passing.js'
+import type { WriteCheck } from './ownSource.js'
 
 export interface MirrorPlan {
   readonly range: RequestedRange
@@ -29,12 +30,15 @@ export async function mirror(
   destination: Connection,
   plan: MirrorPlan,
   told: Told,
+  check?: WriteCheck,
 ): Promise<void> {
-  const write = (ops: readonly Op[], total: number | null): Promise<void> =>
-    writeAll(destination, ops.filter(hasKey), plan.opsMax, {
+  const write = async (ops: readonly Op[], total: number | null): Promise<void> => {
+    await check?.(ops.map(keyOf))
+    await writeAll(destination, ops.filter(hasKey), plan.opsMax, {
       ...told,
       copied: keys => told.copied(keys, total),
     })
+  }
   const start = plan.from > 0 ? plan.from : (await copyAll(source, plan, write)) + 1
   for await (const response of source.watch({ ...plan.range, start_revision: start })) {
     if (response.canceled) throw new Error(reasonOf(response))
@@ -80,7 +84,8 @@ export const opOf = ({ type, kv }: pb.Event, { target }: MirrorPlan): Op => {
   return type === 0 ? { request_put: { key, value: kv!.value } } : { request_delete_range: { key } }
 }
 
-const hasKey = (op: Op): boolean => (op.request_put ?? op.request_delete_range)!.key!.length > 0
+const keyOf = (op: Op): Uint8Array => (op.request_put ?? op.request_delete_range)!.key!
+const hasKey = (op: Op): boolean => keyOf(op).length > 0
 
 export function byRevision(events: readonly pb.Event[]): pb.Event[][] {
   const groups: pb.Event[][] = []

@@ -16,17 +16,32 @@ export interface MirrorKeys {
 /** Long enough to look for the lease; it ends by itself if it cannot be revoked. */
 const PROBE_TTL_SECONDS = 60
 
-/** Rejects if the mirror would copy its own writes forever, or delete the keys that it is to copy. */
+/** Rejects if the mirror must not write these keys of the destination. */
+export type WriteCheck = (keys: readonly Uint8Array[]) => Promise<void>
+
+/**
+ * Rejects if the mirror would copy its own writes forever, or delete the keys that it is to copy. With a shorter prefix in
+ * the destination that depends on the keys (from a/ to no prefix, a/a/x becomes a/x), so the result checks each write.
+ */
 export async function checkNotOwnSource(
   io: Io,
   source: Connection,
   destination: Connection,
   keys: MirrorKeys,
-): Promise<void> {
-  if (!overlaps(keys)) return
+): Promise<WriteCheck> {
+  let checked = overlaps(keys) ? checkOtherCluster(io, source, destination) : null
+  await checked
+  return async written => {
+    if (checked === null && written.some(key => startsWith(key, keys.from)))
+      checked = checkOtherCluster(io, source, destination)
+    await checked
+  }
+}
+
+async function checkOtherCluster(io: Io, source: Connection, destination: Connection): Promise<void> {
   const isSame = await isSameCluster(source, destination).catch((error: unknown) => {
     if (!(error instanceof KvorumError)) throw error
-    io.say(`Could not check that the destination is another cluster (${error.message}); starting anyway.`)
+    io.say(`Could not check that the destination is another cluster (${error.message}); continuing anyway.`)
     return false
   })
   if (isSame)

@@ -60,6 +60,15 @@ t.test('other keys of the same cluster can be the destination', async t => {
     t.equal(await outcomeOf(SOURCE, flags), `Error: ${STARTED}`, flags)
 })
 
+t.test('a mirror to a shorter prefix stops before it overwrites a key of its source', async t => {
+  await kvorum([`--endpoints=${SOURCE}`, 'put', 'p/q/x', 'mine'])
+  await kvorum([`--endpoints=${SOURCE}`, 'put', 'p/q/q/x', 'other'])
+  const flags = '--prefix=p/q/ --dest-prefix=p/'
+  t.match(await outcomeOf(SOURCE, flags), REFUSED)
+  t.equal((await kvorum([`--endpoints=${SOURCE}`, 'get', 'p/q/x'])).stdout, 'p/q/x\nmine\n')
+  t.equal(await outcomeOf(OTHER, flags), `Error: ${STARTED}`)
+})
+
 t.test('another cluster with the same id can be the destination', async t => {
   t.equal(await outcomeOf(OTHER, '--prefix=a/'), `Error: ${STARTED}`)
 })
