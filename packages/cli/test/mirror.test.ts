@@ -82,6 +82,7 @@ t.test('a write whose fate is unknown is sent again; a refused one ends the mirr
   )
   const compacted = await mirrored({ ...PLAN, from: 5 }, [{ canceled: true, compact_revision: '7' }])
   t.match(compacted.end, /the changes before revision 7 have been compacted/)
+  t.match(compacted.end, /--name and --replace/, 'a plain restart would miss the deletions')
 })
 
 t.test('the destination has flags of its own', async t => {

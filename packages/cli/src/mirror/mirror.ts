@@ -138,5 +138,7 @@ async function untilWritten(destination: Connection, success: readonly Op[], tol
 
 export const reasonOf = ({ compact_revision: compacted, cancel_reason: reason }: pb.WatchResponse): string =>
   compacted > 0
-    ? `the changes before revision ${compacted} have been compacted, so the mirror cannot continue; start it again`
+    ? `the changes before revision ${compacted} have been compacted, so the mirror cannot continue. ` +
+      'Start it with --name and --replace: a plain restart would leave deleted keys in the destination. ' +
+      'This deletes every key under the destination prefix that the source does not have.'
     : `the server canceled the watch: ${reason === '' ? 'it gave no reason' : reason}`
