@@ -64,6 +64,19 @@ t.test('a day that its month does not have is refused', async t => {
     t.equal(timeOf(text)?.(NOW), Date.parse(text), text)
 })
 
+t.test('a time or zone that would be ignored is refused', async t => {
+  for (const text of ['1 Mar 2026 1405', 'Mar 1 2026 14', 'noon Mar 1 2026'])
+    t.match(parseTime(text), { ok: false, reason: /time of day/ }, text)
+  t.match(parseTime('Mar 1 2026 14:05 (UTC)'), { ok: false, reason: /parentheses/ })
+  for (const text of [
+    '1-Mar-2026',
+    '1 Mar 2026 GMT+0100',
+    'Mar 1 2026 14:05 -0500 (EST)',
+    'Mar 1 2026 14:05 GMT (UTC)',
+  ])
+    t.equal(timeOf(text)?.(NOW), Date.parse(text), text)
+})
+
 t.test('a zone name with several meanings is accepted only where it is clear', async t => {
   const { TZ } = process.env
   t.teardown(() => void (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)))

@@ -5,6 +5,7 @@ const LATE_DAY = /(?<![\d:]|\d\.)(?:29|30|31)(?![\d:])/
 /** Date.parse takes them as North American, but `date` also prints them in China, Cuba and the Philippines. */
 const SHARED_ZONE = /\b(?:CST|CDT|PST)\b/i
 const OFFSET = /\s[+-]\d{2}/
+const ZONE = /(?:\s|GMT|UTC?|(?<=:\d\d))[+-]\d[\d:]*|\b(?:GMT|UTC?|[ECMP][SD]T)\b/gi
 const AMERICAN_ZONE = /\b(?:[ECMP][SD]T|AK[SD]T|HST)$/
 
 /** Why Date.parse would take a date with the name of a month for another moment than was meant; null if it would not. */
@@ -14,6 +15,12 @@ export function whyMisread(written: string): string | null {
   const time = Date.parse(text)
   const month = text.match(MONTH)?.at(-1)
   if (month === undefined || Number.isNaN(time)) return null
+  const local = text.replaceAll(ZONE, ' ')
+  if (text !== written && local === text)
+    return 'has a time zone or other text in parentheses: leave the parentheses out'
+  // Date.parse ignores a third number, and words before the date.
+  if (!local.includes(':') && /\d\D+\d+\D+\d|noon/i.test(local))
+    return 'must have its time of day in the form 14:05'
   const day = Number(LATE_DAY.exec(text)?.[0] ?? 1)
   const date = Date.UTC(new Date(time).getUTCFullYear(), MONTHS.indexOf(month.toLowerCase()), day)
   if (new Date(date).getUTCDate() !== day) return `names day ${day}, which that month does not have`
