@@ -77,6 +77,11 @@ t.test('a time or zone that would be ignored is refused', async t => {
     t.equal(timeOf(text)?.(NOW), Date.parse(text), text)
 })
 
+t.test('a date needs its year, and may be written as systemd does', async t => {
+  t.match(parseTime('Jan 8 14:05 +0100'), { ok: false, reason: /must include the year/ })
+  t.equal(timeOf('Sun 2026-03-01 14:05:00 UTC')?.(NOW), Date.UTC(2026, 2, 1, 14, 5))
+})
+
 t.test('a zone name with several meanings is accepted only where it is clear', async t => {
   const { TZ } = process.env
   t.teardown(() => void (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)))

@@ -16,6 +16,8 @@ export function whyMisread(written: string): string | null {
   const month = text.match(MONTH)?.at(-1)
   if (month === undefined || Number.isNaN(time)) return null
   const local = text.replaceAll(ZONE, ' ')
+  // Date.parse assumes 2001.
+  if (!/\b\d{4}\b/.test(local)) return 'must include the year, with four digits'
   if (text !== written && local === text)
     return 'has a time zone or other text in parentheses: leave the parentheses out'
   // Date.parse ignores a third number, and words before the date.

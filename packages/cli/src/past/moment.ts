@@ -17,6 +17,8 @@ const CLOCK =
   /^(?:(today|yesterday)\s+(?:at\s+)?)?(\d{1,2})(?::(\d{2})(?::(\d{2}))?)?\s*([ap]m)?\s*(z|utc|gmt)?$/
 const ISO =
   /^(\d{4}-\d{2}-\d{2})(?:[t ]+(\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?)\s*(z|utc|gmt|[+-]\d{2}(?::?\d{2})?)?)?$/i
+/** systemd writes it before an ISO date. */
+const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)\s+/i
 /** As programs such as `date` write it. */
 const WORDS = /^(?=.*\b(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))(?=.*\b\d{4}\b)/i
 
@@ -52,7 +54,7 @@ export function isRelative(when: Moment): boolean {
 }
 
 function dateOf(text: string): number {
-  const [, day, clock = '00:00', zone = ''] = ISO.exec(text) ?? []
+  const [, day, clock = '00:00', zone = ''] = ISO.exec(text.replace(WEEKDAY, '')) ?? []
   if (day === undefined) return WORDS.test(text) && whyMisread(text) === null ? Date.parse(text) : Number.NaN
   // Other programs' 30 February is 2 March.
   if (!new Date(`${day}T00:00Z`).toJSON()?.startsWith(day)) return Number.NaN
