@@ -82,6 +82,12 @@ t.test('a date needs its year, and may be written as systemd does', async t => {
   t.equal(timeOf('Sun 2026-03-01 14:05:00 UTC')?.(NOW), Date.UTC(2026, 2, 1, 14, 5))
 })
 
+t.test('a zone before the date is refused', async t => {
+  for (const text of ['CET Jan 8 2026 14:05', 'Thu UTC Jan 8 2026 14:05'])
+    t.match(parseTime(text), { ok: false, reason: /zone after the time/ }, text)
+  t.equal(timeOf('THU JAN 8 2026 14:05 UTC')?.(NOW), Date.UTC(2026, 0, 8, 14, 5))
+})
+
 t.test('a zone name with several meanings is accepted only where it is clear', async t => {
   const { TZ } = process.env
   t.teardown(() => void (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)))

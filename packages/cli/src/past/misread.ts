@@ -6,6 +6,10 @@ const LATE_DAY = /(?<![\d:]|\d\.)(?:29|30|31)(?![\d:])/
 const SHARED_ZONE = /\b(?:CST|CDT|PST)\b/i
 const OFFSET = /\s[+-]\d{2}/
 const ZONE = /(?:\s|GMT|UTC?|(?<=:\d\d))[+-]\d[\d:]*|\b(?:GMT|UTC?|[ECMP][SD]T)\b/gi
+/** Date.parse ignores a zone that comes before the first number. Days and months may be in capitals too. */
+const LEADING_ZONE = new RegExp(
+  `^\\D*\\b(?!MON|TUE|WED|THU|FRI|SAT|SUN|${MONTHS.join('|').toUpperCase()})[A-Z]{3,5}\\b`,
+)
 const AMERICAN_ZONE = /\b(?:[ECMP][SD]T|AK[SD]T|HST)$/
 
 /** Why Date.parse would take a date with the name of a month for another moment than was meant; null if it would not. */
@@ -16,6 +20,7 @@ export function whyMisread(written: string): string | null {
   const month = text.match(MONTH)?.at(-1)
   if (month === undefined || Number.isNaN(time)) return null
   const local = text.replaceAll(ZONE, ' ')
+  if (LEADING_ZONE.test(text)) return 'must have its time zone after the time of day'
   // Date.parse assumes 2001.
   if (!/\b\d{4}\b/.test(local)) return 'must include the year, with four digits'
   if (text !== written && local === text)
