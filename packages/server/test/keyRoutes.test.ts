@@ -132,6 +132,10 @@ t.test('lists come in pages of one revision', async t => {
   )
   const keys = await ask(server, 'GET', '/fruit/?prefix=true&keys&limit=3')
   t.match(keys.body, { keys: ['fruit/a', 'fruit/b', 'fruit/c'], cursor: /./ })
+  const { revision, cursor: fourth } = keys.body as { revision: number; cursor: string }
+  const rest = `/fruit/?prefix&cursor=${fourth}`
+  t.equal((await ask(server, 'GET', `${rest}&rev=${revision}`)).status, 200)
+  refused(t, await ask(server, 'GET', `${rest}&rev=3`), 400, 'malformed', /leave out \?rev/)
   t.notOk((await ask(server, 'GET', '/fruit/?prefix&rev=3')).body!.cursor)
   t.match((await ask(server, 'GET', '/none?prefix')).body, { entries: [] })
   const large = Buffer.alloc(700 * 1024, 'x')

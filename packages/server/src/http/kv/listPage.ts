@@ -1,4 +1,4 @@
-import { ok, prefixRange, refuse, successor, type KeyValue, type Result } from '@kvorum/model'
+import { MalformedError, ok, prefixRange, refuse, successor, type KeyValue, type Result } from '@kvorum/model'
 import { toClientRequest, type Init, type pb } from '@kvorum/protocol'
 import type { AnyUnary } from '../../rpc/registry.js'
 import { isLast, pagesOf, readRangePage, type RangePage } from '../../rpc/rangePages.js'
@@ -72,6 +72,8 @@ export async function readPage(calls: Calls, wish: PageWish): Promise<Answer> {
   const found = cursor === null ? ok(null) : await placeOf(calls, cursor, wish)
   if (!found.ok) return problemOf(found.error)
   const place = found.value
+  if (place !== null && wish.revision !== 0 && wish.revision !== place.revision)
+    throw new MalformedError(`?cursor continues a list at revision ${place.revision}: leave out ?rev`)
   const message: Init<pb.RangeRequest> = {
     ...rangeFields(place === null ? range : { ...range, start: successor(place.last) }),
     revision: place?.revision ?? wish.revision,
