@@ -14,7 +14,7 @@ interface Document {
 interface PathItem {
   readonly operationId: string
   readonly parameters: readonly { readonly name: string; readonly in: string; readonly schema: object }[]
-  readonly responses: Readonly<Record<string, object>>
+  readonly responses: Readonly<Record<string, { readonly headers?: object }>>
 }
 
 t.test('the document has every operation, and what each takes', async t => {
@@ -40,6 +40,31 @@ t.test('the document has every operation, and what each takes', async t => {
       .split('/')
       .reduce((at, name) => (at as Record<string, unknown>)[name], document as unknown)
     t.ok(found, path)
+  }
+})
+
+t.test('the document names the headers that responses have', async t => {
+  await using server = await running()
+  const { paths } = (await (await fetch(`${server.url}/openapi.json`)).json()) as Document
+  const instance = ['/services/{service}/{id}', '/services/a/1'] as const
+  const requests: readonly (readonly [method: string, path: string, url: string, body?: string])[] = [
+    ['PUT', '/kv/{key}', '/kv/a', '1'],
+    ['PUT', '/kv/{key}', '/kv/a?ttl=600', '2'],
+    ['GET', '/kv/{key}', '/kv/a'],
+    ['DELETE', '/kv/{key}', '/kv/a'],
+    ['DELETE', '/kv/{key}', '/kv/a?prefix'],
+    ['POST', '/kv', '/kv', '{"do":[{"op":"get","key":"a"}]}'],
+    ['PUT', instance[0], `${instance[1]}?ttl=600`, '{"address":"10.0.0.7:8080"}'],
+    ['POST', ...instance],
+    ['GET', '/services', '/services'],
+    ['GET', '/services/{service}', '/services/a'],
+    ['DELETE', ...instance],
+  ]
+  for (const [method, path, url, body = null] of requests) {
+    const { status, headers } = await fetch(`${server.url}${url}`, { method, body })
+    const described = Object.keys(paths[path]![method.toLowerCase()]!.responses[status]?.headers ?? {})
+    const sent = [...headers.keys()].filter(name => /^(etag|kvorum-)/.test(name))
+    t.strictSame(sent, described.map(name => name.toLowerCase()).sort(), `${method} ${url}: ${status}`)
   }
 })
 

@@ -2,6 +2,7 @@ import { MalformedError, prefixRange, refuse } from '@kvorum/model'
 import { emptyAnswer, jsonAnswer, revisionHeader, type Answer } from './answer.js'
 import { changeKey } from './change.js'
 import { conditionOf } from './conditions.js'
+import { REVISION_HEADER, SESSION_HEADER } from './describedHeaders.js'
 import { operation, type Exchange } from './operation.js'
 import { problemOf } from './problem.js'
 import { rangeFields } from './reads.js'
@@ -45,10 +46,15 @@ export const DELETE_KEY = operation({
   name: 'deleteKey',
   summary: 'Delete a key, or all keys with a prefix',
   query: QUERY,
-  headers: { 'If-Match': 'An ETag: deletes the key only if its ETag still matches.' },
+  headers: {
+    'If-Match': 'An ETag: deletes the key only if its ETag still matches.',
+    'If-None-Match': 'An ETag: deletes the key only if its ETag is another.',
+    ...SESSION_HEADER,
+  },
   answers: {
     200: {
       description: 'With `prefix`: how many keys were deleted.',
+      headers: REVISION_HEADER,
       content: {
         'application/json': {
           type: 'object',
@@ -57,7 +63,7 @@ export const DELETE_KEY = operation({
         },
       },
     },
-    204: { description: 'The key was deleted.' },
+    204: { description: 'The key was deleted.', headers: REVISION_HEADER },
   },
   handle: deleteKey,
 })

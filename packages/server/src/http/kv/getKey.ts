@@ -5,6 +5,7 @@ import { conditionOf } from './conditions.js'
 import { ENTRY, EVENT } from './entries.js'
 import { waitForKey, waitForPrefix } from './longPoll.js'
 import { kindOf, QUERY, type Query } from './getQuery.js'
+import { KEY_HEADERS, REVISION_HEADER } from './describedHeaders.js'
 import { operation, type Exchange } from './operation.js'
 import { readPage } from './listPage.js'
 import { problemOf } from './problem.js'
@@ -65,6 +66,7 @@ export const GET_KEY = operation({
   answers: {
     200: {
       description: 'The raw value. With `prefix`, JSON. With `watch`, an event stream.',
+      headers: { ...KEY_HEADERS, ...REVISION_HEADER },
       content: {
         'text/plain': { type: 'string' },
         'application/octet-stream': {},
@@ -72,8 +74,11 @@ export const GET_KEY = operation({
         'text/event-stream': { type: 'string' },
       },
     },
-    204: { description: 'With `wait`: nothing has changed.' },
-    304: { description: 'The ETag still matches `If-None-Match`.' },
+    204: { description: 'With `wait`: nothing has changed.', headers: REVISION_HEADER },
+    304: {
+      description: 'The ETag still matches `If-None-Match`.',
+      headers: { ...KEY_HEADERS, ...REVISION_HEADER },
+    },
   },
   handle: getKey,
 })

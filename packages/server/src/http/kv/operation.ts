@@ -26,6 +26,8 @@ export interface Described {
   readonly description: string
   /** Schemas of a body by its type; absent: it has none. */
   readonly content?: Readonly<Record<string, JsonRecord>>
+  /** Of a response: the names of its headers, and what they say. */
+  readonly headers?: Readonly<Record<string, string>>
   /** Of a body that is sent. */
   readonly example?: string
 }

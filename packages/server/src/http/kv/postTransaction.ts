@@ -5,6 +5,7 @@ import { transact } from './change.js'
 import { conditionOf } from './conditions.js'
 import { ENTRY, entryOf } from './entries.js'
 import { jsonIn, mayBeMeant } from './jsonBody.js'
+import { REVISION_HEADER, SESSION_HEADER } from './describedHeaders.js'
 import { operation, type Exchange } from './operation.js'
 import { problem, problemOf } from './problem.js'
 import { rangeFields } from './reads.js'
@@ -107,7 +108,7 @@ export const POST_TRANSACTION = operation({
   name: 'postTransaction',
   summary: 'Run several operations atomically, depending on conditions',
   query: {},
-  headers: {},
+  headers: SESSION_HEADER,
   body: {
     description: 'The transaction.',
     content: { 'application/json': TRANSACTION.schema },
@@ -116,6 +117,7 @@ export const POST_TRANSACTION = operation({
   answers: {
     200: {
       description: 'The result. `succeeded` is true if `do` ran, and false if `else` ran.',
+      headers: REVISION_HEADER,
       content: {
         'application/json': {
           type: 'object',

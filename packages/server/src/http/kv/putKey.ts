@@ -2,6 +2,7 @@ import { refuse, type LeaseId } from '@kvorum/model'
 import { emptyAnswer, etagOf, revisionHeader, type Answer } from './answer.js'
 import { changeKey } from './change.js'
 import { conditionOf } from './conditions.js'
+import { ETAG_HEADER, REVISION_HEADER, SESSION_HEADER } from './describedHeaders.js'
 import { operation, type Exchange } from './operation.js'
 import { problem, problemOf } from './problem.js'
 import type { ValuesOf } from './shape.js'
@@ -41,11 +42,12 @@ export const PUT_KEY = operation({
   headers: {
     'If-Match': 'An ETag: writes only if it still matches. `*`: only if the key exists.',
     'If-None-Match': '`*`: writes only if the key does not exist.',
+    ...SESSION_HEADER,
   },
   body: { description: 'The raw value.', content: { 'application/octet-stream': {} } },
   answers: {
-    201: { description: 'The key was created.' },
-    204: { description: 'The key was updated. The response has its new `ETag`.' },
+    201: { description: 'The key was created.', headers: { ...ETAG_HEADER, ...REVISION_HEADER } },
+    204: { description: 'The key was updated.', headers: { ...ETAG_HEADER, ...REVISION_HEADER } },
   },
   handle: putKey,
 })

@@ -73,8 +73,16 @@ const pathItem = ({ name, summary, path, query, headers, body, answers }: Operat
   },
 })
 
-const contentOf = ({ description, content }: Described): JsonRecord => ({
+const contentOf = ({ description, content, headers }: Described): JsonRecord => ({
   description,
+  ...(headers !== undefined && {
+    headers: Object.fromEntries(
+      Object.entries(headers).map(([name, says]) => [
+        name,
+        { description: says, schema: { type: 'string' } },
+      ]),
+    ),
+  }),
   ...(content !== undefined && {
     content: Object.fromEntries(
       Object.entries(content).map(([type, schema]): [string, JsonValue] => [type, { schema }]),

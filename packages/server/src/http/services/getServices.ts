@@ -14,6 +14,7 @@ import { isLast, type RangePage } from '../../rpc/rangePages.js'
 import { jsonAnswer, type Answer } from '../kv/answer.js'
 import { QUERY as KEY_QUERY } from '../kv/getQuery.js'
 import { PAGE } from '../kv/listPage.js'
+import { REVISION_HEADER } from '../kv/describedHeaders.js'
 import { operation, type Exchange } from '../kv/operation.js'
 import { problemOf } from '../kv/problem.js'
 import { rangeFields } from '../kv/reads.js'
@@ -68,6 +69,7 @@ export const GET_SERVICES = operation({
   answers: {
     200: {
       description: 'The name of each service, with its total and healthy instance counts.',
+      headers: REVISION_HEADER,
       content: {
         'application/json': {
           type: 'object',
@@ -128,6 +130,7 @@ export const GET_SERVICE = operation({
   answers: {
     200: {
       description: 'The instances. With `watch`, an event stream in which each event has the full list.',
+      headers: REVISION_HEADER,
       content: {
         'application/json': {
           type: 'object',
@@ -137,7 +140,7 @@ export const GET_SERVICE = operation({
         'text/event-stream': { type: 'string' },
       },
     },
-    204: { description: 'With `wait`: nothing has changed.' },
+    204: { description: 'With `wait`: nothing has changed.', headers: REVISION_HEADER },
   },
   handle: getService,
 })

@@ -22,6 +22,7 @@ import type { Calls } from '../kv/calls.js'
 import { changeKey, type Changed, type Unchanged } from '../kv/change.js'
 import { conditionOf, holds, type Condition } from '../kv/conditions.js'
 import { jsonIn, mayBeMeant } from '../kv/jsonBody.js'
+import { REVISION_HEADER, SESSION_HEADER } from '../kv/describedHeaders.js'
 import { operation, type Exchange } from '../kv/operation.js'
 import { problem, problemOf } from '../kv/problem.js'
 import { readKey, type Found } from '../kv/reads.js'
@@ -138,6 +139,7 @@ export const PUT_INSTANCE = operation({
   headers: {
     'If-Match': '`*`: writes only if the instance is registered.',
     'If-None-Match': '`*`: writes only if the instance is not registered.',
+    ...SESSION_HEADER,
   },
   body: {
     description: 'The instance.',
@@ -145,8 +147,8 @@ export const PUT_INSTANCE = operation({
     example: EXAMPLE,
   },
   answers: {
-    201: { description: 'The instance was registered.' },
-    204: { description: 'The instance was updated.' },
+    201: { description: 'The instance was registered.', headers: REVISION_HEADER },
+    204: { description: 'The instance was updated.', headers: REVISION_HEADER },
   },
   handle: putInstance,
 })
@@ -173,8 +175,11 @@ export const DELETE_INSTANCE = operation({
   name: 'deregisterInstance',
   summary: 'Remove an instance of a service',
   query: {},
-  headers: { 'If-Match': '`*`: status 412 instead of 404 if the instance is not registered.' },
-  answers: { 204: { description: 'The instance was removed.' } },
+  headers: {
+    'If-Match': '`*`: status 412 instead of 404 if the instance is not registered.',
+    ...SESSION_HEADER,
+  },
+  answers: { 204: { description: 'The instance was removed.', headers: REVISION_HEADER } },
   handle: deleteInstance,
 })
 
@@ -215,6 +220,6 @@ export const POST_HEARTBEAT = operation({
   summary: 'Send a heartbeat for an instance with a time to live',
   query: {},
   headers: {},
-  answers: { 204: { description: 'The time to live was restarted.' } },
+  answers: { 204: { description: 'The time to live was restarted.', headers: REVISION_HEADER } },
   handle: renewInstance,
 })
