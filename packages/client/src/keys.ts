@@ -32,12 +32,16 @@ export function bytesOf(what: string, given: Bytes): Uint8Array {
   throw invalid(`${what} must be text or a Uint8Array, not ${shown(given)}`)
 }
 
+/** Copies bytes. Anything else is left for `bytesOf` to check. */
+export const ownBytes = (given: Bytes): Bytes => (isUint8Array(given) ? copyBytes(given) : given)
+
 /** The same keys, with bytes of their own. */
 export function ownKeys(keys: Keys): Keys {
-  const own = (given: unknown): unknown => (isUint8Array(given) ? copyBytes(given) : given)
-  if (typeof keys !== 'object' || keys === null || isUint8Array(keys)) return own(keys) as Keys
+  if (typeof keys !== 'object' || keys === null || isUint8Array(keys)) return ownBytes(keys)
   if (keys instanceof Entry) return { key: copyBytes(keys.key) }
-  return Object.fromEntries(Object.entries(keys).map(([name, given]) => [name, own(given)])) as Keys
+  return Object.fromEntries(
+    Object.entries(keys).map(([name, given]) => [name, ownBytes(given as Bytes)]),
+  ) as Keys
 }
 
 /** In requests one zero byte is "from here to the end" as an end, and "from the first key" as a key. */

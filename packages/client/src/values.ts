@@ -1,6 +1,6 @@
 import { checkCodec, decoded, type Codec } from './codecs.js'
 import type { Entry } from './entry.js'
-import type { Bytes, Keys } from './keys.js'
+import { ownBytes, type Bytes, type Keys } from './keys.js'
 import type { Keyspace } from './keyspace.js'
 import type { PutOptions, PutResult, RangeOptions, ReadOptions } from './operations.js'
 import type { CallOptions } from './options.js'
@@ -49,11 +49,12 @@ export class Values<Value> {
     change: (value: Value | null) => Value | null | Promise<Value | null>,
     options: CallOptions = {},
   ): Promise<Value | null> {
+    const own = ownBytes(key)
     return this.#db.transact(async tx => {
-      const entry = await tx.get(key)
+      const entry = await tx.get(own)
       const value = await change(entry === null ? null : this.#typed(entry).value)
-      if (value === null) tx.delete(key)
-      else tx.put(key, this.#codec.encode(value))
+      if (value === null) tx.delete(own)
+      else tx.put(own, this.#codec.encode(value))
       return value
     }, options)
   }
