@@ -5,7 +5,7 @@ import type { Codec } from './codecs.js'
 import type { Entry } from './entry.js'
 import { fencedBy, type Fence } from './fence.js'
 import type { KeepAlive } from './keepAlive.js'
-import { bytesOf, type Bytes, type Keys } from './keys.js'
+import { bytesOf, ownBytes, ownKeys, type Bytes, type Keys } from './keys.js'
 import { Lease } from './lease.js'
 import { METHODS } from './method.js'
 import { below } from './namespace.js'
@@ -251,7 +251,7 @@ export class Keyspace {
    * may be skipped. Handles outages as `view` does.
    */
   leaders(name: Bytes, options: ViewOptions = {}): AsyncGenerator<Entry, void, undefined> {
-    return untilClosed(this.#channel.closing, leadersOf(this, name, options))
+    return untilClosed(this.#channel.closing, leadersOf(this, ownBytes(name), options))
   }
 
   /** Returns a barrier, which blocks callers of `passed` while any client holds it. */
@@ -264,7 +264,7 @@ export class Keyspace {
    * it left off.
    */
   changeStream(name: Bytes, keys: Keys, options: ChangeStreamOptions = {}): ChangeStream {
-    return new ChangeStream(this, name, keys, options, this.#channel.closing)
+    return new ChangeStream(this, name, ownKeys(keys), options, this.#channel.closing)
   }
 
   /** Returns a job queue. Each job is held by one worker at a time. */
@@ -287,7 +287,7 @@ export class Keyspace {
    * connections and from compaction. The first read can fail like any call; after that, the view outlasts any outage.
    */
   view(keys: Keys, options: ViewOptions = {}): AsyncGenerator<readonly Entry[], void, undefined> {
-    return untilClosed(this.#channel.closing, viewOf(this, keys, options))
+    return untilClosed(this.#channel.closing, viewOf(this, ownKeys(keys), options))
   }
 
   /**
@@ -303,6 +303,6 @@ export class Keyspace {
    * does.
    */
   instances(service: Bytes, options: ViewOptions = {}): AsyncGenerator<readonly Instance[], void, undefined> {
-    return untilClosed(this.#channel.closing, instancesOf(this, service, options))
+    return untilClosed(this.#channel.closing, instancesOf(this, ownBytes(service), options))
   }
 }

@@ -1,6 +1,6 @@
 import { checkCodec, decoded, type Codec } from './codecs.js'
 import type { Entry } from './entry.js'
-import { ownBytes, type Bytes, type Keys } from './keys.js'
+import { ownBytes, ownKeys, type Bytes, type Keys } from './keys.js'
 import type { Keyspace } from './keyspace.js'
 import type { PutOptions, PutResult, RangeOptions, ReadOptions } from './operations.js'
 import type { CallOptions } from './options.js'
@@ -73,9 +73,16 @@ export class Values<Value> {
   }
 
   /** All entries, fetched in pages at the same revision. */
-  async *entries(
+  entries(
     keys: Keys,
     options: Omit<PagesOptions, 'keysOnly'> & CallOptions = {},
+  ): AsyncGenerator<TypedEntry<Value>, void, undefined> {
+    return this.#entries(ownKeys(keys), options)
+  }
+
+  async *#entries(
+    keys: Keys,
+    options: PagesOptions & CallOptions,
   ): AsyncGenerator<TypedEntry<Value>, void, undefined> {
     for await (const entry of this.#db.entries(keys, options)) yield this.#typed(entry)
   }
@@ -85,9 +92,13 @@ export class Values<Value> {
   }
 
   /** Yields all selected entries in key order, and the full updated list after every change. */
-  async *view(
+  view(keys: Keys, options: ViewOptions = {}): AsyncGenerator<readonly TypedEntry<Value>[], void, undefined> {
+    return this.#view(ownKeys(keys), options)
+  }
+
+  async *#view(
     keys: Keys,
-    options: ViewOptions = {},
+    options: ViewOptions,
   ): AsyncGenerator<readonly TypedEntry<Value>[], void, undefined> {
     for await (const entries of this.#db.view(keys, options)) yield entries.map(entry => this.#typed(entry))
   }

@@ -16,3 +16,27 @@ t.test('an update writes the key that it was called with', async t => {
     t.same([await numbers.get('a'), await numbers.get('b')], [2, 100])
   })
 })
+
+t.test('a loop reads the keys that it was created with', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    for (const name of ['a', 'b']) {
+      await db.values(json()).put(name, name)
+      await db.namespace('e/').campaign(name, name)
+      await db.namespace('s/').register(name, { address: name })
+    }
+    const key = Buffer.from('a')
+    const loops: [AsyncGenerator<unknown, void>, unknown][] = [
+      [db.view(key), [{ name: 'a' }]],
+      [db.values(json()).view(key), [{ name: 'a' }]],
+      [db.values(json()).entries(key), { name: 'a' }],
+      [db.changeStream('c', { prefix: key })[Symbol.asyncIterator](), { events: [{ entry: { name: 'a' } }] }],
+      [db.namespace('e/').leaders(key), { name: /^a/ }],
+      [db.namespace('s/').instances(key), [{ address: 'a' }]],
+    ]
+    key.write('b')
+    for (const [loop, first] of loops) {
+      t.match((await loop.next()).value, first)
+      await loop.return()
+    }
+  })
+})

@@ -1,7 +1,7 @@
 import { compareBytes } from '@kvorum/model'
 import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
-import { ownKeys, type Keys } from '../keys.js'
+import type { Keys } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { checkNames } from '../optionNames.js'
 import type { CallOptions } from '../options.js'
@@ -19,11 +19,10 @@ export interface ViewOptions {
  */
 export async function* viewOf(
   db: Keyspace,
-  given: Keys,
+  keys: Keys,
   options: ViewOptions,
 ): AsyncGenerator<readonly Entry[], void, undefined> {
   checkNames('view', options)
-  const keys = ownKeys(given)
   for (let call: CallOptions = options; ; call = { ...options, ...UNTIL_ANSWERED }) {
     const { revision } = await db.range(keys, { ...call, countOnly: true })
     let known: Entry[] = []
