@@ -40,3 +40,19 @@ t.test('a loop reads the keys that it was created with', async t => {
     }
   })
 })
+
+t.test('a registration writes the instance that it was given', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const stored = async (): Promise<unknown> => (await db.get('s/1'))?.json()
+    const instance = { address: 'a', metadata: { version: 1 } }
+    const registering = db.register('s', instance, { id: '1' })
+    instance.address = 'b'
+    instance.metadata.version = 2
+    const registration = await registering
+    t.match(await stored(), { Addr: 'a', Metadata: { version: 1 } })
+    const updating = registration.update(instance)
+    instance.metadata.version = 3
+    await updating
+    t.match(await stored(), { Addr: 'b', Metadata: { version: 2 } })
+  })
+})

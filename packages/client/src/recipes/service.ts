@@ -91,7 +91,7 @@ export class Registration {
   ) {
     this.#db = db
     this.#key = key
-    this.#instance = instance
+    this.#instance = copyOf(instance)
     this.#ttl = ttl
     this.#check = check
   }
@@ -109,7 +109,7 @@ export class Registration {
    */
   async update(instance: Instance): Promise<void> {
     instanceFor(instance, this.#check)
-    this.#instance = instance
+    this.#instance = copyOf(instance)
     this.#waiting ??= this.#inTurn(() => {
       this.#waiting = null
       return this.#put(this.#lease!)
@@ -227,6 +227,10 @@ export async function register(
     throw invalid('with a check, the name of a service must be 1 to 63 lowercase letters, digits and hyphens')
   return new Registration(db, concatBytes(utf8(SERVICES), folder, id), instance, about).begin()
 }
+
+/** The caller may change its object, and the instance is written again after a lost lease. */
+const copyOf = (instance: Instance): Instance =>
+  JSON.parse(JSON.stringify(instanceFor(instance, undefined))) as Instance
 
 /** The instance in its stored form. Throws if it is invalid. */
 function instanceFor(
