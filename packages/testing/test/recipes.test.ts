@@ -351,3 +351,16 @@ t.test('a long queue is sorted once by each worker, and its jobs still come in o
     t.equal(sorts.length, 3, 'the first job, those to remember, and the late one')
   })
 })
+
+t.test('a transaction that reads its own write sees the lease', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const lease = await db.lease(10)
+    await db.transact(async tx => {
+      tx.put('k', 'a', { lease })
+      const entry = (await tx.get('k'))!
+      tx.put('k', `${entry.text()}b`, { lease: entry.lease })
+    })
+    const entry = await db.get('k')
+    t.same([entry?.text(), entry?.lease], ['ab', lease.id])
+  })
+})

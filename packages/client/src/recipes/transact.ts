@@ -1,4 +1,5 @@
-import { toKeyString } from '@kvorum/model'
+import { EMPTY, toKeyString } from '@kvorum/model'
+import type { Init, pb } from '@kvorum/protocol'
 import { backoffMs } from '../backoff.js'
 import { sleep } from '../clock.js'
 import { Entry } from '../entry.js'
@@ -22,7 +23,7 @@ export class Transaction {
   /** That of the first read, for all the others; null: nothing was read yet. */
   #revision: Promise<number> | null = null
   readonly #read = new Map<string, Entry | null>()
-  readonly #written = new Map<string, { readonly value: Uint8Array | null; readonly operation: Operation }>()
+  readonly #written = new Map<string, Operation>()
   #isCompacted = false
   #isSealed = false
 
@@ -37,7 +38,7 @@ export class Transaction {
     const bytes = bytesOf('a key', key)
     const name = toKeyString(bytes)
     const written = this.#written.get(name)
-    if (written !== undefined) return written.value === null ? null : unwritten(bytes, written.value)
+    if (written !== undefined) return written.kind === 'put' ? unwritten(bytes, written.request) : null
     const known = this.#read.get(name)
     if (known !== undefined) return known
     const { entries } = await this.#fetch(bytes)
@@ -65,21 +66,20 @@ export class Transaction {
 
   put(key: Bytes, value: Bytes, options: { readonly lease?: bigint | { readonly id: bigint } } = {}): void {
     const bytes = bytesOf('a key', key)
-    const own = bytesOf('a value', value)
-    this.#write(bytes, own, op.put(bytes, own, options))
+    this.#write(bytes, op.put(bytes, value, options))
   }
 
   delete(key: Bytes): void {
     const bytes = bytesOf('a key', key)
-    this.#write(bytes, null, op.delete({ key: bytes }))
+    this.#write(bytes, op.delete({ key: bytes }))
   }
 
-  #write(key: Uint8Array, value: Uint8Array | null, operation: Operation): void {
+  #write(key: Uint8Array, operation: Operation): void {
     if (this.#isSealed)
       throw invalid(
         'the callback of transact has already returned, so this write is not part of the transaction; await all work inside the callback',
       )
-    this.#written.set(toKeyString(key), { value, operation })
+    this.#written.set(toKeyString(key), operation)
   }
 
   /** Refuses further writes, which would never be sent. @internal */
@@ -106,12 +106,12 @@ export class Transaction {
 
   /** @internal */
   get operations(): readonly Operation[] {
-    return [...this.#written.values()].map(({ operation }) => operation)
+    return [...this.#written.values()]
   }
 }
 
-const unwritten = (key: Uint8Array, value: Uint8Array): Entry =>
-  new Entry({ key, value, create_revision: 0, mod_revision: 0, version: 0, lease: 0n })
+const unwritten = (key: Uint8Array, { value = EMPTY, lease = 0n }: Init<pb.PutRequest>): Entry =>
+  new Entry({ key, value, create_revision: 0, mod_revision: 0, version: 0, lease })
 
 const isCompaction = (error: unknown): boolean =>
   error instanceof KvorumError && error.code === 'ERR_KV_COMPACTED'
