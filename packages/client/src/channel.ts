@@ -34,6 +34,8 @@ export interface Channel {
   readonly closing: AbortSignal
   /** Set if its keys are those of a namespace. */
   readonly part?: Part | undefined
+  /** The number of locks that fence its writes. Each wraps them in another transaction. */
+  readonly fences?: number | undefined
   unary<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,

@@ -43,6 +43,7 @@ export function fencedBy(channel: Channel, lock: Fence): Channel {
     settings: channel.settings,
     closing: channel.closing,
     part: channel.part,
+    fences: (channel.fences ?? 0) + 1,
     stream: (method, use) => channel.stream(method, use),
     unary: async (method, request, kind, options) => {
       const write = kind === 'write' ? WRITES.get(method.path) : undefined

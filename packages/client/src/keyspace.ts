@@ -181,6 +181,11 @@ export class Keyspace {
     return this.#channel.closing
   }
 
+  /** The number of locks that fence its writes. @internal */
+  get fences(): number {
+    return this.#channel.fences ?? 0
+  }
+
   // --- leases
 
   /** Grants a lease of at least `ttl` seconds and keeps it alive in the background. */

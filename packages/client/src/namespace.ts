@@ -16,6 +16,7 @@ export function below(channel: Channel, prefix: Uint8Array): Channel {
     settings: channel.settings,
     closing: channel.closing,
     part,
+    fences: channel.fences,
     unary: async (method, request, kind, options) =>
       changed(off, await channel.unary(method, changed(onto, request), kind, options)),
     stream: (method, use) =>

@@ -260,3 +260,13 @@ t.test('a release outlasts a long outage', async t => {
     t.equal(await claimsIn(db), 0)
   })
 })
+
+t.test('the widest claim is not nested too deeply under several locks', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const outer = db.fenced(await db.lock('l')).namespace('a/')
+    const inner = outer.fenced(await outer.lock('l')).namespace('b/')
+    for (let job = 0; job < 40; job++) await inner.queue('q').add(`${job}`)
+    const jobs = await Promise.all(each(20, () => inner.queue('q').take()))
+    t.equal(new Set(jobs.map(job => job.text())).size, 20)
+  })
+})

@@ -7,8 +7,8 @@ import type { Lease } from '../lease.js'
 import { compare, op, type OperationResult, type Txn } from '../txn.js'
 import { untilKnown } from './place.js'
 
-/** Each counts as two operations and one level of nesting. The fence and `fenced` add a level each; servers allow 16 levels. */
-export const CANDIDATES_MAX = 14
+/** Each counts as two operations and one level of nesting. The bid's fence and each `fenced` add a level; servers allow 16. */
+export const candidatesMax = (db: Keyspace): number => Math.min(14, 15 - db.fences)
 
 /** A job that was free a moment ago. */
 export interface Candidate {

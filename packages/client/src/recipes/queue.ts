@@ -9,7 +9,7 @@ import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
 import type { WatchEvent } from '../watch.js'
 import { Backlog } from './backlog.js'
-import { Bid, CANDIDATES_MAX } from './bid.js'
+import { Bid, candidatesMax } from './bid.js'
 import { nextChange } from './changes.js'
 import { Contention } from './contention.js'
 import { Job } from './job.js'
@@ -226,7 +226,7 @@ export class Queue {
 
   /** Many candidates make a bid expensive, and only help if rivals take the first ones. */
   #adapt(place: number): void {
-    this.#width = place === 0 ? Math.max(this.#width - 1, CANDIDATES_MIN) : CANDIDATES_MAX
+    this.#width = Math.max(place === 0 ? this.#width - 1 : candidatesMax(this.#db), CANDIDATES_MIN)
   }
 }
 
