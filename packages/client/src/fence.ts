@@ -2,7 +2,7 @@ import type { Init, pb } from '@kvorum/protocol'
 import type { Channel } from './channel.js'
 import { invalid, KvorumError } from './error.js'
 import { METHODS } from './method.js'
-import { shown } from './numbers.js'
+import { shown, wholeNumber } from './numbers.js'
 import { compare, txnRequest } from './txn.js'
 
 /** Proof of holding a lock: a key that exists only while the lock is held, and the revision at which it was created. */
@@ -38,7 +38,9 @@ const WRITES: ReadonlyMap<string, Write> = new Map([
 export function fencedBy(channel: Channel, lock: Fence): Channel {
   if (lock?.key === undefined)
     throw invalid(`fenced needs a lock, or its { key, revision }, not ${shown(lock)}`)
-  const held = txnRequest({ compares: [compare.create({ key: lock.key }, '=', lock.revision)] }).compare!
+  // Revision 0 would match a missing key.
+  const revision = wholeNumber('the revision of a lock', lock.revision, 1)
+  const held = txnRequest({ compares: [compare.create({ key: lock.key }, '=', revision)] }).compare!
   return {
     settings: channel.settings,
     closing: channel.closing,

@@ -364,3 +364,9 @@ t.test('a transaction that reads its own write sees the lease', async t => {
     t.same([entry?.text(), entry?.lease], ['ab', lease.id])
   })
 })
+
+t.test('a fence cannot have the revision of a missing key', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    t.throws(() => db.fenced({ key: Buffer.from('l/1'), revision: 0 }), { code: 'ERR_KV_INVALID_ARGUMENT' })
+  })
+})
