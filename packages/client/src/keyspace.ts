@@ -1,3 +1,4 @@
+import { EMPTY } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
 import { callWith, type Channel } from './channel.js'
 import type { Clock } from './clock.js'
@@ -29,7 +30,7 @@ import type { CallOptions } from './options.js'
 import { pagesOf, type PagesOptions } from './pages.js'
 import { Barrier } from './recipes/barrier.js'
 import { campaign, leaderOf, leadersOf, type Leadership } from './recipes/election.js'
-import { takeLock, takeSemaphore, type Lock, type LockOptions } from './recipes/lock.js'
+import { checkNamespace, takeLock, takeSemaphore, type Lock, type LockOptions } from './recipes/lock.js'
 import { ChangeStream, type ChangeStreamOptions } from './recipes/changeStream.js'
 import { Queue, type QueueOptions } from './recipes/queue.js'
 import { RetryLines } from './recipes/retryLines.js'
@@ -89,6 +90,7 @@ export class Keyspace {
    * `namespace` on the result.
    */
   fenced(lock: Fence): Keyspace {
+    checkNamespace(lock, this.prefix)
     return new Keyspace(fencedBy(this.#channel, lock), this.#keepAlive)
   }
 
@@ -179,6 +181,11 @@ export class Keyspace {
   /** Aborted when the client is closed. @internal */
   get closing(): AbortSignal {
     return this.#channel.closing
+  }
+
+  /** The prefixes of all namespaces around its keys. @internal */
+  get prefix(): Uint8Array {
+    return this.#channel.part?.prefix ?? EMPTY
   }
 
   /** The number of locks that fence its writes. @internal */

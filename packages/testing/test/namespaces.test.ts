@@ -38,3 +38,15 @@ t.test('a lock in a nested namespace passes to the next waiter', async t => {
     t.ok((await second).revision > first.revision)
   })
 })
+
+t.test('a lock fences only the namespace in which it was acquired', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const inner = db.namespace('a/').namespace('b/')
+    const refusal = { code: 'ERR_KV_INVALID_ARGUMENT', message: /acquired in another namespace/ }
+    for (const lock of [await inner.lock('l'), await inner.campaign('e', 'me')]) {
+      t.throws(() => db.fenced(lock), refusal)
+      t.throws(() => inner.namespace('c/').fenced(lock), refusal)
+      await t.resolves(db.namespace('a/b/').fenced(lock).put('k', 'v'))
+    }
+  })
+})

@@ -23,7 +23,7 @@ export class Barrier {
   async hold(options: PlaceOptions = {}): Promise<Lock> {
     checkNames('lock', options)
     const value = bytesOf('the value of a barrier', options.value ?? EMPTY)
-    return lockAt(await takePlace(this.#db, this.#folder, value, options))
+    return lockAt(this.#db, await takePlace(this.#db, this.#folder, value, options))
   }
 
   /** Resolves once no client holds the barrier. Its first read can fail like any call; after that, it outlasts any outage. */

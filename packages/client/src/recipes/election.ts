@@ -9,7 +9,7 @@ import { checkNames } from '../optionNames.js'
 import type { CallOptions } from '../options.js'
 import { compare, op, type Operation } from '../txn.js'
 import { nextChange } from './changes.js'
-import { inTurn, Lock } from './lock.js'
+import { acquiredIn, inTurn, Lock } from './lock.js'
 import { OneAtATime } from './oneAtATime.js'
 import { again, folderOf, type PlaceOptions } from './place.js'
 import { UNTIL_ANSWERED } from './untilAnswered.js'
@@ -88,7 +88,7 @@ export async function campaign(
 ): Promise<Leadership> {
   const folder = folderOf('the name of an election', name)
   const { key, revision, lease } = await inTurn(db, folder, { ...options, value }, 1)
-  return new Leadership(db, key, revision, lease)
+  return acquiredIn(db, new Leadership(db, key, revision, lease))
 }
 
 const FIRST = { sortBy: 'create', order: 'ascending', limit: 1 } as const

@@ -1,6 +1,7 @@
-import { EMPTY } from '@kvorum/model'
+import { EMPTY, equalBytes } from '@kvorum/model'
 import type { Entry } from '../entry.js'
 import { invalid, type KvorumError } from '../error.js'
+import type { Fence } from '../fence.js'
 import { bytesOf, type Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
@@ -52,10 +53,27 @@ export class Lock {
   }
 }
 
-export const lockAt = ({ key, revision, lease }: Place): Lock => new Lock(key, revision, lease)
+/** The prefix of the namespace in which each lock was acquired. */
+const PREFIXES = new WeakMap<Fence, Uint8Array>()
+
+export function acquiredIn<Held extends Lock>(db: Keyspace, lock: Held): Held {
+  PREFIXES.set(lock, db.prefix)
+  return lock
+}
+
+/** The key of a lock is relative to its namespace. In any other, the lock would always look lost. */
+export function checkNamespace(lock: Fence, prefix: Uint8Array): void {
+  if (equalBytes(PREFIXES.get(lock) ?? prefix, prefix)) return
+  throw invalid(
+    'the lock was acquired in another namespace: call fenced there, and then namespace on the result',
+  )
+}
+
+export const lockAt = (db: Keyspace, { key, revision, lease }: Place): Lock =>
+  acquiredIn(db, new Lock(key, revision, lease))
 
 export async function takeLock(db: Keyspace, name: Bytes, options: LockOptions): Promise<Lock> {
-  return lockAt(await inTurn(db, folderOf('the name of a lock', name), options, 1))
+  return lockAt(db, await inTurn(db, folderOf('the name of a lock', name), options, 1))
 }
 
 /** A lock for `places` holders at a time. All who ask must name the same number. */
@@ -66,7 +84,7 @@ export async function takeSemaphore(
   options: LockOptions,
 ): Promise<Lock> {
   const folder = folderOf('the name of a semaphore', name)
-  return lockAt(await inTurn(db, folder, options, wholeNumber('places', places, 1)))
+  return lockAt(db, await inTurn(db, folder, options, wholeNumber('places', places, 1)))
 }
 
 /** Whoever waits has a lease. To wait for another key could take for ever. */
