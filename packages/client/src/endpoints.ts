@@ -147,7 +147,8 @@ export class Endpoints {
 
   /** Only these calls use up a turn. Otherwise a program that reads and writes alternately would always read from one server. */
   #byStrategy(among: readonly Target[], kind: CallKind): Target {
-    this.#turn = (this.#turn + 1) % this.#all.length
+    // Move past the servers that were skipped, or the one after them would get all their turns.
+    this.#turn = this.#all.indexOf(among[0]!)
     return this.#options.pick(among, kind)
   }
 

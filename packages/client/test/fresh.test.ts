@@ -167,10 +167,12 @@ async function withLearner(t: Test) {
       ? { code: status.UNAVAILABLE, details: 'gone' }
       : { header: { revision: store.revision } }
   })
+  const refusal = { code: status.FAILED_PRECONDITION, details: 'etcdserver: rpc not supported for learner' }
+  learner.unary(PUT, () => refusal)
   learner.unary(RANGE, ({ serializable, max_age_ms }) => {
     if (!serializable && max_age_ms === 0) {
       reads.push('refused')
-      return { code: status.FAILED_PRECONDITION, details: 'etcdserver: rpc not supported for learner' }
+      return refusal
     }
     if (store.isCutOff) return { code: status.UNAVAILABLE, details: ERRORS.tooOld.text }
     const isOwn = store.ageMs < max_age_ms

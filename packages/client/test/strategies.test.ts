@@ -170,3 +170,11 @@ t.test('writes that go to the leader do not use up the turns of other calls', as
   }
   t.notSame(reads[0], reads[1])
 })
+
+t.test('the turns of a server that is down are shared evenly by the others', async t => {
+  const { targets, calls } = serversOf('roundRobin', 5)
+  targets[1]!.state = connectivityState.TRANSIENT_FAILURE
+  t.same(await calls(60), [15, 0, 15, 15, 15])
+  targets[2]!.avoid()
+  t.same(await calls(60), [20, 0, 0, 20, 20])
+})
