@@ -7,14 +7,13 @@ export function named(thrown: unknown, seed: number, seconds: number, history: r
   const error = isError(thrown) ? thrown : new Error(String(thrown), { cause: thrown })
   const before = history.slice(-LINES_SHOWN).map(line => `  ${line}`)
   const { message, stack } = error
-  const told = [`${message}\nsimulated with seed ${seed}, until ${seconds.toFixed(6)} s:`, ...before].join(
-    '\n',
-  )
+  const note = [`simulated with seed ${seed}, until ${seconds.toFixed(6)} s:`, ...before].join('\n')
+  const told = `${message}\n${note}`
   try {
     error.message = told
     // Some runners show the one, some the other.
     if (stack !== undefined)
-      error.stack = stack.includes(message) ? stack.replace(message, () => told) : stack
+      error.stack = stack.includes(message) ? stack.replace(message, () => told) : `${stack}\n${note}`
   } catch {
     // A frozen error: the seed is told beside it.
     return new Error(told, { cause: error })

@@ -318,3 +318,14 @@ t.test('a wrong seed, delay or chance is refused with its cause', async t => {
     t.throws(() => (faults.lossChance = 30), refused(/lossChance must be 0 to 1, not 30/))
   })
 })
+
+t.test('the stack names the seed, too, if the message was changed after the error was created', async t => {
+  const error = new Error('out of pens')
+  t.match(error.stack, /^Error: out of pens\n/)
+  error.message = 'order 7 failed'
+  await t.rejects(
+    simulate({ seed: 42, nodes: 1 }, () => Promise.reject(error)),
+    { message: /^order 7 failed\nsimulated with seed 42/ },
+  )
+  t.match(error.stack, /^Error: out of pens\n.*simulated with seed 42/s)
+})
