@@ -43,6 +43,8 @@ export class SimulatedClock implements Clock {
         'ERR_KV_INVALID_ARGUMENT',
         `the first argument of clock.timer and clock.sleep must be a number of milliseconds, not ${inspect(ms)}`,
       )
+    // Simulated time never gets this far.
+    if (time > Number.MAX_SAFE_INTEGER) return () => undefined
     const due = this.#due.get(time) ?? this.#begin(time)
     const act = (): void => callback()
     due.add(act)

@@ -329,3 +329,13 @@ t.test('the stack names the seed, too, if the message was changed after the erro
   )
   t.match(error.stack, /^Error: out of pens\n.*simulated with seed 42/s)
 })
+
+t.test('an endless sleep lasts until its signal is aborted', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ clock }) => {
+    for (const ms of [Infinity, Number.MAX_SAFE_INTEGER]) {
+      const stop = new AbortController()
+      clock.timer(1_000, () => stop.abort(new Error('stopped')))
+      await t.rejects(clock.sleep(ms, stop.signal), { message: 'stopped' })
+    }
+  })
+})
