@@ -44,7 +44,7 @@ export interface ConnectOptions {
   readonly strategy?: Strategy
   /**
    * Send writes directly to the leader of their keys, which saves a hop between servers. While the leader is unknown, they go to any
-   * server. Default: true.
+   * server. With several shards, it can take a minute to notice a new leader; until then the old one forwards them. Default: true.
    */
   readonly toLeader?: boolean
   /**

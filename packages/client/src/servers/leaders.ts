@@ -69,7 +69,7 @@ export class Leaders {
     return target
   }
 
-  /** What answers say: who leads can only change together with the term. */
+  /** A new term suggests a new leader. With several shards it is the meta group's, so their leaders can change unnoticed. */
   heard(term: number): void {
     if (term <= this.#term) return
     this.#term = term
