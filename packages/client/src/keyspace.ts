@@ -90,7 +90,7 @@ export class Keyspace {
    * `namespace` on the result.
    */
   fenced(lock: Fence): Keyspace {
-    checkNamespace(lock, this.prefix)
+    checkNamespace(lock, this.namespacePrefix)
     return new Keyspace(fencedBy(this.#channel, lock), this.#keepAlive)
   }
 
@@ -184,7 +184,7 @@ export class Keyspace {
   }
 
   /** The prefixes of all namespaces around its keys. @internal */
-  get prefix(): Uint8Array {
+  get namespacePrefix(): Uint8Array {
     return this.#channel.part?.prefix ?? EMPTY
   }
 

@@ -57,7 +57,7 @@ export class Lock {
 const PREFIXES = new WeakMap<Fence, Uint8Array>()
 
 export function acquiredIn<Held extends Lock>(db: Keyspace, lock: Held): Held {
-  PREFIXES.set(lock, db.prefix)
+  PREFIXES.set(lock, db.namespacePrefix)
   return lock
 }
 
