@@ -200,6 +200,18 @@ t.test('no move to a member that is down', t =>
   }),
 )
 
+t.test('no hand-over to a member that is down', t =>
+  withServer(t, async (caller, { node }) => {
+    node.other.connected = false
+    const view = node.shards()!
+    const shards = view.shards.map(shard => ({ ...shard, replicas: [node.self, OTHER_MEMBER] }))
+    node.shards = () => ({ ...view, shards })
+    const down = 'kvorum: the replica cannot be placed there: member b0b is down'
+    await refused(t, caller, TRANSFER, { shard: 1, to_id: OTHER_MEMBER }, 3, down)
+    t.ok(node.seen.every(({ request }) => request.kind === 'barrier'))
+  }),
+)
+
 t.test('the first merge is refused while a member is down, and later ones are not', t =>
   withServer(t, async (caller, { node }) => {
     node.meta.shards = {

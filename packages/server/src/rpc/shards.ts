@@ -121,8 +121,10 @@ export const shardTransfer: Unary<'kvorum.v1.Shard/Transfer'> = async (edge, req
   const shard = shardNamed(view.value, request.shard)
   if (!shard.ok) return shard
   const { group, replicas, heldAt } = shard.value
-  if (!view.value.nodes.some(({ node }) => node === to)) return refuse('memberNotFound')
+  const target = view.value.nodes.find(({ node }) => node === to)
+  if (target === undefined) return refuse('memberNotFound')
   if (!replicas.includes(to)) return misplaced(to, group, 'has no replica of')
+  if (!target.connected) return unfit(to, 'is down')
   // Before it is there: the balancer must not hand it back in between.
   const held = await command(edge, call, { kind: 'holdLeader', group, node: to, hold: true })
   if (!held.ok) return held
