@@ -234,6 +234,7 @@ t.test('shard plan does not call a cluster balanced while the balancer waits', a
       'No step is planned right now.',
       'shard 3: splitting at "t" into 4',
       'shard 2: moving',
+      '3 shards have fewer than 3 replicas, and too few members can take one: add or undrain a member',
       'member b: being drained, but it still holds replicas',
     ),
   )
@@ -241,6 +242,21 @@ t.test('shard plan does not call a cluster balanced while the balancer waits', a
   t.match(await idle({ nodes: [node('a', '6'), node('b', '0')] }), /replicas or leaders are uneven/)
   t.match(await idle({ nodes: [node('a', '3'), node('b', '3')] }), /^Nothing to do/)
   t.equal(await idle(new KvorumError('ERR_KV_UNAVAILABLE', 'no leader')), 'No step is planned right now.\n')
+})
+
+t.test('shard plan reports shards that have too few replicas', async t => {
+  const idle = async (draining: boolean): Promise<string> => {
+    const nodes = ['10', '11', '12'].map(id => ({
+      node_id: id,
+      connected: true,
+      draining: draining && id === '12',
+    }))
+    const shards = [{ shard: '1', leader_id: '10', replica_ids: ['10', '11'] }]
+    return (await play('shard plan', { answers: { [PLAN]: { replicas: '3' }, [LIST]: { nodes, shards } } }))
+      .out
+  }
+  t.match(await idle(true), /^1 shard has fewer than 3 replicas, .*: add or undrain a member$/m)
+  t.match(await idle(false), /^1 shard has fewer than 3 replicas$/m)
 })
 
 t.test('shard plan names members as shard list does', async t => {

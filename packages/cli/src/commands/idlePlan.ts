@@ -9,7 +9,11 @@ const NO_STEP = 'No step is planned right now.'
 /** Why the balancer has no step. It also has none while it waits, so that alone does not mean that all is balanced. */
 export function idleText({ replicas }: pb.PlanShardsResponse, list: pb.ListShardsResponse | null): string {
   if (list === null) return NO_STEP
-  const open = [...unsteadyShards(list), ...membersToLeave(list, replicas)]
+  const open = [
+    ...unsteadyShards(list),
+    ...missingReplicas(list, replicas),
+    ...membersToLeave(list, replicas),
+  ]
   if (open.length > 0) return [NO_STEP, ...open].join('\n')
   if (isUneven(list))
     return (
@@ -26,6 +30,18 @@ const unsteadyShards = (list: pb.ListShardsResponse): string[] =>
     const state = shardState(list, shard)
     return state === 'steady' ? [] : [`shard ${shard.shard}: ${state}`]
   })
+
+function missingReplicas({ shards, nodes }: pb.ListShardsResponse, replicas: number): string[] {
+  const count = shards.filter(({ replica_ids: ids }) => ids.length < replicas).length
+  if (count === 0) return []
+  const short = `${count === 1 ? '1 shard has' : `${count} shards have`} fewer than ${replicas} replicas`
+  const eligible = nodes.filter(node => !node.draining && !node.is_learner)
+  return [
+    eligible.length < replicas
+      ? `${short}, and too few members can take one: add or undrain a member`
+      : short,
+  ]
+}
 
 /** Those that hold replicas, and are drained or missing. */
 const membersToLeave = (list: pb.ListShardsResponse, replicas: number): string[] =>
