@@ -65,3 +65,18 @@ t.test('an addition that is refused because a member is down says what to do', a
     err: new RegExp(`was not added.*${advice} run: kvorum member add one `),
   })
 })
+
+t.test('removing a lost member is not advised while a shard has no majority', async t => {
+  const LIST = 'kvorum.v1.Shard/List'
+  const refused = { [ADD]: new KvorumError('ERR_KV_UNHEALTHY', 'etcdserver: unhealthy cluster') }
+  const nodes = [{ node_id: '2', connected: true }, { node_id: '3' }]
+  const shards = [{ shard: '1', replica_ids: ['2', '3'] }]
+  for (const command of ['member add one --peer-urls=http://p:1', 'member replace one']) {
+    const { status, err } = await play(command, { ...refused, [LIST]: { nodes, shards } })
+    t.equal(status, 1)
+    t.match(err, /has no majority.*kvorum recover --help.*Otherwise start it, then/)
+    t.notMatch(err, 'remove it if it is lost')
+    const denied = new KvorumError('ERR_KV_UNAVAILABLE', 'no leader')
+    t.match((await play(command, { ...refused, [LIST]: denied })).err, 'remove it if it is lost')
+  }
+})

@@ -12,7 +12,8 @@ import { createPrinter, printHeaderFields, type Printer } from '../format/printe
 import { endpointsOf } from '../globals.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
 import { withConnection } from '../session.js'
-import { findMember, parseMember } from './shardNames.js'
+import { findMember, listShards, parseMember } from './shardNames.js'
+import { isWithoutMajority } from './shardState.js'
 
 const NO_FLAGS = {} as const
 const PEER_URLS = {
@@ -110,7 +111,16 @@ const isUnhealthy = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && error.code === 'ERR_KV_UNHEALTHY'
 
 const WHILE_ONE_IS_DOWN =
-  'No member can be added while a voting member is down; kvorum doctor shows which one. Start it, or remove it if it is lost'
+  'No member can be added while a voting member is down; kvorum doctor shows which one.'
+
+/** What to do before a member can be added. The list of shards only refines the advice, so it may fail. */
+async function adviceWhileDown(connection: Connection): Promise<string> {
+  const known = await listShards(connection).catch(() => null)
+  return known?.shards.some(shard => isWithoutMajority(known, shard)) === true
+    ? `${WHILE_ONE_IS_DOWN} At least one shard has no majority, and new members cannot restore it. ` +
+        'If the member is lost too, see kvorum recover --help. Otherwise start it'
+    : `${WHILE_ONE_IS_DOWN} Start it, or remove it if it is lost`
+}
 
 const ADD_FLAGS = {
   ...PEER_URLS,
@@ -133,8 +143,10 @@ const add = defineClientCommand<typeof ADD_FLAGS, { name: string; peerURLs: stri
     withConnection(io, globals, async connection => {
       const response = await connection
         .call('etcdserverpb.Cluster/MemberAdd', request)
-        .catch((error: unknown) => {
-          throw isUnhealthy(error) ? new Explained(error, `${WHILE_ONE_IS_DOWN}, then try again.`) : error
+        .catch(async (error: unknown) => {
+          throw isUnhealthy(error)
+            ? new Explained(error, `${await adviceWhileDown(connection)}, then try again.`)
+            : error
         })
       const id = response.member?.ID ?? 0n
       const out = createPrinter(io, globals)
@@ -250,13 +262,10 @@ const replace = defineClientCommand<typeof NO_FLAGS, string>({
         peerURLs: lost.peerURLs,
         isLearner: lost.isLearner,
       })
-      const response = await added.catch((error: unknown) => {
-        throw new Explained(
-          error,
-          mayHaveApplied(error)
-            ? afterUnsureAddition(lost, newName)
-            : afterRefusedAddition(lost, newName, error),
-        )
+      const response = await added.catch(async (error: unknown) => {
+        if (mayHaveApplied(error)) throw new Explained(error, afterUnsureAddition(lost, newName))
+        const advice = isUnhealthy(error) ? await adviceWhileDown(connection) : 'Fix the cause'
+        throw new Explained(error, afterRefusedAddition(lost, newName, advice))
       })
       const out = createPrinter(io, globals)
       const id = hex(response.member?.ID ?? 0n)
@@ -281,9 +290,9 @@ const afterUnsureAddition = (lost: pb.Member, name: string): string =>
   `Member ${hex(lost.ID)} was removed, and the new member may have been added. If kvorum member list shows an unstarted ` +
   `member at ${lost.peerURLs.join()}, start it with --initial-cluster-state=existing. Otherwise run: ${addAgain(lost, name)}`
 
-const afterRefusedAddition = (lost: pb.Member, name: string, error: unknown): string =>
+const afterRefusedAddition = (lost: pb.Member, name: string, advice: string): string =>
   `Member ${hex(lost.ID)} was removed, but the new member was not added. ` +
-  `${isUnhealthy(error) ? WHILE_ONE_IS_DOWN : 'Fix the cause'}, then run: ${addAgain(lost, name)}`
+  `${advice}, then run: ${addAgain(lost, name)}`
 
 const moveLeader = defineClientCommand<typeof NO_FLAGS, bigint>({
   name: 'move-leader',
