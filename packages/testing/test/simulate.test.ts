@@ -339,3 +339,11 @@ t.test('an endless sleep lasts until its signal is aborted', async t => {
     }
   })
 })
+
+t.test('a thrown object is shown, with the seed', async t => {
+  const thrown: unknown = Object.assign(Object.create(null) as object, { order: 7 })
+  const failing = simulate({ seed: 42, nodes: 1 }, () => {
+    throw thrown
+  })
+  await t.rejects(failing, { message: /order: 7 \}\nsimulated with seed 42/ })
+})
