@@ -281,6 +281,32 @@ t.test('while a shard moves, the doctor counts its old replicas too', async t =>
   t.match(found('34', { ...WELL, replicas: [] }), { text: /shard 1 cannot be written/ })
 })
 
+t.test('the doctor finds shards with too few replicas, if there are members for more', async t => {
+  const found = (members: readonly MemberOverview[], replicas: number) =>
+    diagnose(
+      facts(members, {
+        shards: [{ id: 1, replicas: ['1', '2'] } as never],
+        plan: { replicas, automatic: true, steps: [] },
+      }),
+    )
+  t.match(found(THREE, 3), [{ code: 'replicasMissing', text: 'There are fewer than 3 replicas of shard 1.' }])
+  t.same(found(THREE, 0), [])
+  t.same(found(THREE.slice(0, 2), 3), [])
+})
+
+t.test('the doctor finds a shard whose majority was on members that have been removed', async t => {
+  const found = (from: string, leader: string) =>
+    diagnose(
+      facts(THREE, {
+        shards: [{ id: 1, leader, replicas: '123'.split('') } as never],
+        movingFrom: new Map([[1, from.split('')]]),
+      }),
+    )
+  t.match(found('145', ''), [{ code: 'majorityRemoved', severity: 'critical', next: /kvorum recover/ }])
+  t.same(found('145', '1'), [])
+  t.same(found('125', ''), [])
+})
+
 t.test('a member with one shard that has no leader is called not ready, as it serves the others', async t => {
   const report = { ...WELL, isReady: false, problems: ['group 4 has no leader'] }
   t.match(diagnose(facts([member('1', report)])), [{ text: 'It is not ready: group 4 has no leader.' }])

@@ -8,6 +8,7 @@ import type {
   ShardOverview,
   ShardPlan,
 } from '@kvorum/model'
+import { missingReplicas, orphanedShards } from './replicas.js'
 import { oneZoneShards, shardsText } from './zones.js'
 
 /** The cluster as its members tell it, and what this member knows beside that. */
@@ -51,6 +52,8 @@ export function diagnose(facts: Facts): Finding[] {
     ),
     ...brokenLinks(told, facts),
     ...about(null, clusterTroubles(facts)),
+    ...about(null, orphanedShards(facts, facts.movingFrom)),
+    ...about(null, missingReplicas(facts, facts.plan?.replicas ?? 0)),
     ...about(null, oneZoneShards(facts)),
   ]
   return findings.sort((a, b) => RANKS[a.severity] - RANKS[b.severity])

@@ -1,0 +1,45 @@
+import type { ClusterReport, Finding, ShardOverview } from '@kvorum/model'
+import { shardsText } from './zones.js'
+
+type About = Omit<Finding, 'member'>
+type Cluster = Pick<ClusterReport, 'members' | 'shards'>
+
+/** Shards with fewer replicas than `wanted` (--replicas; 0 without it), although the cluster has enough members. */
+export function missingReplicas({ members, shards }: Cluster, wanted: number): About[] {
+  const voters = members.filter(({ isLearner, name }) => !isLearner && name !== '')
+  const possible = Math.min(wanted, voters.length)
+  const ids = shards.filter(({ replicas }) => replicas.length < possible).map(({ id }) => id)
+  if (ids.length === 0) return []
+  return [
+    {
+      code: 'replicasMissing',
+      severity: 'warning',
+      text: `There are fewer than ${wanted} replicas of ${shardsText(ids)}.`,
+      next: 'New ones are made automatically, unless the other members are down, full or drained: kvorum shard plan',
+    },
+  ]
+}
+
+/** Shards that lost their majority with members that have since been removed, so no finding about a member mentions them. */
+export function orphanedShards(
+  { members, shards }: Cluster,
+  movingFrom: ReadonlyMap<number, readonly string[]> | undefined,
+): About[] {
+  // A member that sends no report may be the leader.
+  if (members.some(({ name, report }) => name !== '' && report === null)) return []
+  const isOrphaned = ({ id, leader }: ShardOverview): boolean => {
+    const voters = movingFrom?.get(id) ?? []
+    const left = voters.filter(voter => members.some(member => member.id === voter))
+    return leader === '' && voters.length > 0 && 2 * left.length <= voters.length
+  }
+  const ids = shards.filter(isOrphaned).map(({ id }) => id)
+  if (ids.length === 0) return []
+  return [
+    {
+      code: 'majorityRemoved',
+      severity: 'critical',
+      text: `Too many replicas were on members that have been removed, so ${shardsText(ids)} cannot be written.`,
+      next: 'If those members are lost, new ones cannot help: kvorum recover --help',
+    },
+  ]
+}
