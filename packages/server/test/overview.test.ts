@@ -282,15 +282,16 @@ t.test('while a shard moves, the doctor counts its old replicas too', async t =>
 })
 
 t.test('the doctor finds shards with too few replicas, if there are members for more', async t => {
-  const found = (members: readonly MemberOverview[], replicas: number) =>
+  const found = (members: readonly MemberOverview[], replicas: number, leader = '1') =>
     diagnose(
       facts(members, {
-        shards: [{ id: 1, replicas: ['1', '2'] } as never],
+        shards: [{ id: 1, leader, replicas: ['1', '2'] } as never],
         plan: { replicas, automatic: true, steps: [] },
       }),
     )
   t.match(found(THREE, 3), [{ code: 'replicasMissing', text: 'There are fewer than 3 replicas of shard 1.' }])
   t.same(found(THREE, 0), [])
+  t.same(found(THREE, 3, ''), [])
   t.same(found(THREE.slice(0, 2), 3), [])
 })
 

@@ -8,7 +8,10 @@ type Cluster = Pick<ClusterReport, 'members' | 'shards'>
 export function missingReplicas({ members, shards }: Cluster, wanted: number): About[] {
   const voters = members.filter(({ isLearner, name }) => !isLearner && name !== '')
   const possible = Math.min(wanted, voters.length)
-  const ids = shards.filter(({ replicas }) => replicas.length < possible).map(({ id }) => id)
+  // A shard without a leader gets no new replicas, and has a more urgent finding.
+  const ids = shards
+    .filter(({ leader, replicas }) => leader !== '' && replicas.length < possible)
+    .map(({ id }) => id)
   if (ids.length === 0) return []
   return [
     {
