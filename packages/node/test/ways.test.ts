@@ -203,3 +203,46 @@ t.test('a detour ends even if the other member never heard of it', async t => {
   cluster.run(2_000)
   t.ok(isDirect(c.state.peers.get(a.id)!))
 })
+
+const saidDetour = ({ notes }: MiniNode): boolean =>
+  notes.some(text => text.startsWith('No direct connection'))
+
+/** The last member starts again. The first one connects to it `lateMs` after the second does. */
+function restartWithLateConnection(cluster: MiniCluster, lateMs: number): void {
+  const [a, , c] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  c.kill()
+  cluster.run(500)
+  cluster.cut.add(`${a.id}>${c.id}`)
+  a.up = false
+  c.restart()
+  a.up = true
+  c.put({ kind: 'peerUp', node: a.id })
+  cluster.run(lateMs)
+  restoreWay(cluster, a, c)
+}
+
+t.test('a member that starts again is reached directly, in whatever order the others connect', async t => {
+  for (let lateMs = 0; lateMs <= 30; lateMs++) {
+    const cluster = spread()
+    restartWithLateConnection(cluster, lateMs)
+    cluster.run(1_000)
+    t.notOk(cluster.nodes.some(saidDetour), `one connection comes ${lateMs} ms later`)
+  }
+})
+
+t.test('a request that was lost with the member in between does not wait for its deadline', async t => {
+  const cluster = spread()
+  const [a, b, c] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  cluster.run(1_000)
+  introduceLate(cluster)
+  cluster.until(() => !isDirect(a.state.peers.get(c.id)!) && !isDirect(c.state.peers.get(a.id)!))
+  cluster.run(20)
+  const begun = cluster.now
+  const asked = c.request(put('a', 'lost on the way'))
+  cluster.run(1)
+  b.kill()
+  t.match(c.resultOf(asked), { ok: false, error: { code: 'timeoutConnectionLost', outcome: 'unknown' } })
+  t.ok(cluster.now - begun < 100, `it failed after ${cluster.now - begun} ms`)
+  cluster.run(50)
+  t.equal(c.state.peers.get(a.id)!.level, LEVEL, 'the two have introduced themselves again')
+})

@@ -6,10 +6,14 @@ export interface Way {
   direct: boolean
   /** How many of them there have been: tells one from the next. */
   connections: number
+  /** When the newest of them came up. */
+  upAt: number
   /** Who passes messages on to it; null: they go over the own connection. */
   through: Through | null
-  /** Who passed on what it said last when it introduced itself: it does not reach this node; null: it does. */
-  heardThrough: NodeId | null
+  /** Its last introduction came through another member. */
+  isHeardThrough: boolean
+  /** The own connection is up, but may be dead: the peer could not use the link in the other direction. */
+  isDoubted: boolean
   /** To whom it passes messages on, and over which of its connections. */
   reaches: ReadonlyMap<NodeId, number>
   /** What it was told of whom this node reaches. */
@@ -31,8 +35,10 @@ export interface Through {
 export const createWay = (): Way => ({
   direct: false,
   connections: 0,
+  upAt: -Infinity,
   through: null,
-  heardThrough: null,
+  isHeardThrough: false,
+  isDoubted: false,
   reaches: new Map(),
   told: '',
   lostAt: -Infinity,

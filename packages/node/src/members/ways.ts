@@ -31,6 +31,9 @@ import type { Through, Way } from './way.js'
  * either until it introduces itself directly again: a link that is dead without a word is noticed only by sending. An
  * introduction that took the longer way may be overtaken by one that came later, and then both would go on through the third
  * member for ever. So where the own connection stays up all the same, it is tried once more after a while.
+ *
+ * A connection that has only just come up is not doubted. After a restart the connections come up one by one, and
+ * introductions through the third member are normal.
  */
 const RELAYS_FROM_LEVEL = 2
 /** In election timeouts: a dead connection on which something was sent has been given up by then. */
@@ -45,9 +48,10 @@ export function connectionUp(turn: Turn, node: NodeId): void {
   if (way.through !== null) peer.level = peer.wanted = FIRST_LEVEL
   way.direct = true
   way.connections++
+  way.upAt = turn.now
   way.through = null
   way.noteAt = Infinity
-  way.heardThrough = null
+  way.isHeardThrough = way.isDoubted = false
   way.told = ''
   peer.connected = true
   introduce(turn, peer)
@@ -86,8 +90,9 @@ function followWay(turn: Turn, peer: Peer): void {
   const through = throughWhom(turn.state, peer)
   const reached = through !== null || way.direct
   if (peer.connected === reached && isSame(way.through, through)) return
-  // What went through another member still arrives when the direct way is there again.
-  if (peer.connected && !(way.direct && through === null)) wayLost(turn, peer)
+  // What went through another member still arrives when the direct way is back, as long as that member passes it on.
+  const isBack = way.direct && through === null && isDetourOpen(turn.state, peer)
+  if (peer.connected && !isBack) wayLost(turn, peer)
   const hasAsked = hasAskedDirectly(way)
   const { electionTimeoutMs } = turn.state.options
   way.through = through
@@ -95,23 +100,26 @@ function followWay(turn: Turn, peer: Peer): void {
   way.noteAt = through === null ? Infinity : turn.now + electionTimeoutMs
   way.askAt = through === null ? Infinity : turn.now + ASK_AFTER * electionTimeoutMs
   // Where it was asked over this connection, it has been told already.
-  if (reached && !(hasAsked && through === null)) introduce(turn, peer)
+  if (reached && !(hasAsked && isBack)) introduce(turn, peer)
 }
 
 const isSame = (a: Through | null, b: Through | null): boolean =>
   a?.node === b?.node && a?.connection === b?.connection
 
 /** Null: directly, or not at all. */
-function throughWhom({ peers }: NodeState, { node, way }: Peer): Through | null {
-  if (way.direct && way.heardThrough === null) return null
-  if (way.through !== null && passesOn(peers.get(way.through.node), node) === way.through.connection)
-    return way.through
-  for (const other of peers.values()) {
+function throughWhom(state: NodeState, peer: Peer): Through | null {
+  const { node, way } = peer
+  if (way.direct && !way.isDoubted) return null
+  if (isDetourOpen(state, peer)) return way.through
+  for (const other of state.peers.values()) {
     const connection = passesOn(other, node)
     if (connection !== undefined) return { node: other.node, connection }
   }
   return null
 }
+
+const isDetourOpen = ({ peers }: NodeState, { node, way: { through } }: Peer): boolean =>
+  through !== null && passesOn(peers.get(through.node), node) === through.connection
 
 /** What it said before it came back as an older release does not count. */
 const passesOn = (peer: Peer | undefined, to: NodeId): number | undefined =>
@@ -119,7 +127,7 @@ const passesOn = (peer: Peer | undefined, to: NodeId): number | undefined =>
 
 /** Directly, and in both directions. */
 const isReachedWell = ({ way, trusted, listens }: Peer): boolean =>
-  way.direct && way.through === null && way.heardThrough === null && trusted && listens
+  way.direct && way.through === null && !way.isDoubted && trusted && listens
 
 /** It knows what to make of what is passed on. */
 const isAble = (peer: Peer): boolean => peer.level >= RELAYS_FROM_LEVEL && isReachedWell(peer)
@@ -174,9 +182,12 @@ function replyDropped(turn: Turn, to: NodeId, { id, result }: Extract<Parcel, { 
 /** The peer reaches this node again, or only through another: its answers of before may be lost. */
 export function heardFrom(turn: Turn, peer: Peer, through: NodeId | null): void {
   const { way } = peer
-  const wasThrough = way.heardThrough !== null
-  way.heardThrough = through
-  const isAnswer = turn.now - way.lostAt < turn.state.options.electionTimeoutMs
+  const isRecent = (at: number): boolean => turn.now - at < turn.state.options.electionTimeoutMs
+  const wasThrough = way.isHeardThrough
+  const isConnecting = through !== null && way.direct && isRecent(way.upAt)
+  way.isHeardThrough = through !== null
+  way.isDoubted = through !== null && !isConnecting
+  const isAnswer = isConnecting || isRecent(way.lostAt)
   // What came through another member still comes. Where the way there was lost as well, most of it is known to be lost,
   // but what was sent since may have been answered on the peer's old connection.
   if (!(wasThrough && through === null)) forwardsLost(turn, peer.node, isAnswer ? 'harmless' : 'all')
@@ -186,7 +197,7 @@ export function heardFrom(turn: Turn, peer: Peer, through: NodeId | null): void 
 /** A peer that answers over its own connection reaches this node. If it never heard of the detour, it sends no new hello. */
 export function welcomedDirectly(turn: Turn, peer: Peer): void {
   const { way } = peer
-  if (way.heardThrough !== null && hasAskedDirectly(way)) heardFrom(turn, peer, null)
+  if (way.isDoubted && hasAskedDirectly(way)) heardFrom(turn, peer, null)
 }
 
 const hasAskedDirectly = ({ through, askAt }: Way): boolean => through !== null && askAt === Infinity
