@@ -140,7 +140,7 @@ export function doDuties(turn: Turn): void {
 /** Whether something outside a group may have given it work, so that those at rest are visited too. */
 function concernsAll(state: NodeState): boolean {
   if (!isCrowded(state) || state.shards.shards.length === 1) return true
-  if (state.draining || shouldNotLead(state) || isRemoved(state)) return true
+  if (shouldNotLead(state) || isRemoved(state)) return true
   return isCutOffFromOracle(state) || metaOf(state)?.applied !== state.duties.metaApplied
 }
 

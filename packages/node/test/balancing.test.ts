@@ -99,6 +99,21 @@ t.test('where every member has all shards, leaders are spread and nothing moves'
   t.same(metaOf(informed(cluster)).placement.shards, [])
 })
 
+t.test('a member that is stopping is given no leaderships', async t => {
+  for (const leadsMeta of [true, false]) {
+    const cluster = new MiniCluster({ nodes: 3, ranges: RANGES, balance })
+    cluster.until(() => led(cluster).join() === '2,2,2', 30_000)
+    const stopping = cluster.nodes.find(node => (node === cluster.leaderOf(0)) === leadsMeta)!
+    const terms = (): number[] => groups.map(group => stopping.state.groups.get(group)!.raft!.term)
+    const expected = terms().map((term, at) => (cluster.leaderOf(at + 1) === stopping ? term + 1 : term))
+    stopping.put({ kind: 'drain' })
+    cluster.run(1_000)
+    t.equal(led(cluster)[cluster.nodes.indexOf(stopping)], 0)
+    const sum = (all: number[]): number => all.reduce((a, b) => a + b)
+    t.ok(sum(terms()) <= sum(expected) + 1, 'it hands over once, and the other two may even out')
+  }
+})
+
 t.test('a leader that was placed by hand stays for its time', async t => {
   const cluster = new MiniCluster({ nodes: 3, ranges: RANGES, balance })
   cluster.until(() => [0, ...groups].every(each => cluster.leaderOf(each) !== undefined))

@@ -80,4 +80,4 @@ function placeInLine(state: NodeState, group: Group, { config }: Raft): number {
 }
 
 const canServe = (state: NodeState, group: Group): boolean =>
-  !shouldNotLead(state) && !state.draining && !isLagging(group) && !isUnchecked(group)
+  !shouldNotLead(state) && !isLagging(group) && !isUnchecked(group)

@@ -81,9 +81,9 @@ export function membersOf(state: NodeState): Member[] {
   return meta === null ? [] : membersIn(meta)
 }
 
-/** This node is slow or short of disk space. It would hand a leadership straight back, and each transfer blocks writes. */
-export const shouldNotLead = ({ slowness, diskRoom }: NodeState): boolean =>
-  slowness.cause !== null || diskRoom.room !== 'enough'
+/** This node is slow, short of disk space or stopping. It would hand a leadership straight back, and each transfer blocks writes. */
+export const shouldNotLead = ({ slowness, diskRoom, draining }: NodeState): boolean =>
+  slowness.cause !== null || diskRoom.room !== 'enough' || draining
 
 /** Another member that is there and has not said that it should not lead. */
 export function isWell({ peers }: NodeState, now: Millis, node: NodeId | null): boolean {
