@@ -23,6 +23,8 @@ export interface AcceptorOptions {
   readonly tls: PeerTls | null
   /** It was a member, and never will be again. */
   readonly isRemoved: (node: NodeId) => boolean
+  /** A peer has connected. */
+  readonly onPeer: (node: NodeId) => void
   readonly timing: TransportTiming
   readonly events: TransportEvents
   readonly tallyOf: (peer: NodeId) => PeerTally
@@ -211,6 +213,7 @@ export class Acceptor {
     this.#disarm(accepted)
     this.#strangers--
     accepted.phase = 'peer'
+    this.#options.onPeer(preface.from)
     accepted.preface = preface
     accepted.tally = this.#options.tallyOf(preface.from)
     const key = peerKey(preface)

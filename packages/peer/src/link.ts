@@ -50,6 +50,8 @@ export class Link {
   /** Which address to dial next. It moves on only when the peer did not answer at the last one. */
   #addressAt = 0
   #isProven = false
+  /** The last attempt to connect failed. */
+  #isUnreached = false
   /** The last reason told why TLS does not come about. */
   #told: string | null = null
   #timer: NodeJS.Timeout | null = null
@@ -115,6 +117,16 @@ export class Link {
     if (this.#closed || sameAddresses(this.#given, addresses)) return
     this.#alsoAt = this.#given = addresses
     if (this.#socket === null && this.#timer === null) this.#dial()
+  }
+
+  /**
+   * The peer has connected to this node, so it runs again: the rest of the pause is skipped. Not after a connection that
+   * came about and ended, or two members that keep dropping each other would redial without any pause.
+   */
+  dialBack(): void {
+    if (this.#closed || this.#socket !== null || this.#timer === null || !this.#isUnreached) return
+    clearTimeout(this.#timer)
+    this.#dial()
   }
 
   /** The peer is gone, or lives elsewhere: the owner hears of a connection that was up, and nothing after that. */
@@ -322,6 +334,7 @@ export class Link {
     const wasReady = this.#ready
     this.#socket = null
     this.#ready = false
+    this.#isUnreached = !wasReady
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
     this.#heard()

@@ -66,6 +66,7 @@ export class PeerTransport {
       tls: options.tls ?? null,
       isMember: node => this.#peers.has(node),
       isRemoved: node => this.#removed.has(node),
+      onPeer: node => this.#links.control.get(node)?.dialBack(),
       timing: this.#timing,
       events,
       tallyOf: options.tallyOf ?? untallied,

@@ -56,6 +56,19 @@ t.test('the other side restarts: down, up, and messages flow again', async t => 
   t.equal(b.events.count('down'), 0, 'closing tells nothing to the one that closes')
 })
 
+t.test('a peer that starts is dialled as soon as it connects, however long the pause', async t => {
+  const address = await freeAddress()
+  const tally: PeerTally = { sentBytes: 0, receivedBytes: 0, sendFailures: 0, roundTrip: () => undefined }
+  const timing = { reconnectMinMs: 3_600_000, reconnectMaxMs: 3_600_000 }
+  const a = await startNode(t, A, new Map([[B, [address]]]), { tallyOf: () => tally, timing })
+  await until('the first attempt has failed', () => tally.sendFailures === 1)
+  const b = await startNode(t, B, new Map([[A, [a.address]]]), { listen: [address] })
+  await until('a is connected', () => a.events.count('up') === 1)
+  a.transport.send(B, [pull(1)])
+  await until('arrived', () => b.events.count('parcel') === 1)
+  t.strictSame(b.events.parcels(), [pull(1)])
+})
+
 t.test('what happens with a peer is counted, and the way to it timed, unnoticed by it', async t => {
   const b = await startNode(t, B, new Map([[A, [await freeAddress()]]]))
   const times: number[] = []
