@@ -246,3 +246,21 @@ t.test('a request that was lost with the member in between does not wait for its
   cluster.run(50)
   t.equal(c.state.peers.get(a.id)!.level, LEVEL, 'the two have introduced themselves again')
 })
+
+t.test('a request whose answer was lost with the member in between ends when its leader is back', async t => {
+  const cluster = spread()
+  const [a, b, c] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+  cutWay(cluster, a, c, 1)
+  c.put({ kind: 'peerUp', node: a.id })
+  cluster.run(150)
+  t.ok(
+    isDirect(c.state.peers.get(a.id)!) && !isDirect(a.state.peers.get(c.id)!),
+    'only answers are passed on',
+  )
+  const asked = c.request(put('a', 'its answer is lost'))
+  cluster.run(1)
+  b.kill()
+  cluster.run(20)
+  restoreWay(cluster, a, c)
+  t.match(c.resultOf(asked), { ok: false, error: { code: 'timeoutConnectionLost' } })
+})

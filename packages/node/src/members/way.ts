@@ -10,8 +10,8 @@ export interface Way {
   upAt: number
   /** Who passes messages on to it; null: they go over the own connection. */
   through: Through | null
-  /** Its last introduction came through another member. */
-  isHeardThrough: boolean
+  /** Who passed on its last introduction, and passes on its answers; null: nobody does. */
+  heardThrough: NodeId | null
   /** The own connection is up, but may be dead: the peer could not use the link in the other direction. */
   isDoubted: boolean
   /** To whom it passes messages on, and over which of its connections. */
@@ -37,7 +37,7 @@ export const createWay = (): Way => ({
   connections: 0,
   upAt: -Infinity,
   through: null,
-  isHeardThrough: false,
+  heardThrough: null,
   isDoubted: false,
   reaches: new Map(),
   told: '',

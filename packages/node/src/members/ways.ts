@@ -51,7 +51,8 @@ export function connectionUp(turn: Turn, node: NodeId): void {
   way.upAt = turn.now
   way.through = null
   way.noteAt = Infinity
-  way.isHeardThrough = way.isDoubted = false
+  way.heardThrough = null
+  way.isDoubted = false
   way.told = ''
   peer.connected = true
   introduce(turn, peer)
@@ -62,6 +63,8 @@ export function connectionDown(turn: Turn, node: NodeId): void {
   const peer = turn.state.peers.get(node)
   if (peer === undefined) return
   peer.way.direct = false
+  // Answers that it was to pass on are lost. That is acted on when their sender introduces itself again.
+  for (const { way } of turn.state.peers.values()) if (way.heardThrough === node) way.heardThrough = null
   followWays(turn)
   lookForLostLeaders(turn)
 }
@@ -183,9 +186,9 @@ function replyDropped(turn: Turn, to: NodeId, { id, result }: Extract<Parcel, { 
 export function heardFrom(turn: Turn, peer: Peer, through: NodeId | null): void {
   const { way } = peer
   const isRecent = (at: number): boolean => turn.now - at < turn.state.options.electionTimeoutMs
-  const wasThrough = way.isHeardThrough
+  const wasThrough = way.heardThrough !== null
   const isConnecting = through !== null && way.direct && isRecent(way.upAt)
-  way.isHeardThrough = through !== null
+  way.heardThrough = through
   way.isDoubted = through !== null && !isConnecting
   const isAnswer = isConnecting || isRecent(way.lostAt)
   // What came through another member still comes. Where the way there was lost as well, most of it is known to be lost,
