@@ -76,6 +76,7 @@ export function doDuties(turn: Turn): void {
   // A removed member may not hear what its groups are to do, so it hands over: but not to another removed one, which would hand back.
   const removed = isRemoved(state)
   const successor = successorOf(state)
+  const wellSuccessor = (node: NodeId | null): boolean => successor(node) && isWell(state, turn.now, node)
   let elections = 0
   for (const group of concernsAll(state) ? state.groups.values() : groupsToVisit(state, share)) {
     if (elections < LIMITS.electionsPerTurnMax && openElection(turn, group)) elections++
@@ -93,10 +94,12 @@ export function doDuties(turn: Turn): void {
     driveSwitch(turn, group)
     if (group.oracle !== null && group.oracle.waiting.length > 0) turn.touched.add(group)
     if (group.applying.lacksRightSince !== null) turn.touched.add(group)
-    if (state.draining || !isFitToLead(turn, group)) handOver(turn, group, successor)
-    else if (removed) makeWay(turn, group, node => node !== null && !state.roster.removed.includes(node))
-    else if (shouldNotLead(state))
-      makeWay(turn, group, node => successor(node) && isWell(state, turn.now, node))
+    if (state.draining || !isFitToLead(turn, group)) {
+      // The second call does nothing if the first has begun a transfer.
+      handOver(turn, group, wellSuccessor)
+      handOver(turn, group, successor)
+    } else if (removed) makeWay(turn, group, node => node !== null && !state.roster.removed.includes(node))
+    else if (shouldNotLead(state)) makeWay(turn, group, wellSuccessor)
     group.isResting = hasNoDuties(group)
   }
   state.duties.metaApplied = metaOf(state)?.applied ?? 0

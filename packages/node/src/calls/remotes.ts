@@ -1,7 +1,7 @@
 import { META_GROUP, type GroupId, type NodeId } from '@kvorum/model'
 import { descriptorOf, placedShard, wantedNodes } from '@kvorum/placement'
 import { lagsAfterMove } from '../state/lag.js'
-import { metaOf } from '../state/membership.js'
+import { isWell, metaOf } from '../state/membership.js'
 import type { NodeState, Turn } from '../state/state.js'
 import { failCall, type Call } from './calls.js'
 import { canForwardTo, forwardCall } from './forwarding.js'
@@ -65,7 +65,7 @@ export function placeElsewhere(turn: Turn, group: GroupId, call: Call): void {
     return
   }
   const remote = remoteOf(turn.state, group)
-  const node = candidateOf(turn.state, group, remote)
+  const node = candidateOf(turn, group, remote)
   if (node === null) {
     call.mayHaveEffect = false
     enterStage(call, 'leader', turn.now)
@@ -124,7 +124,13 @@ function remoteOf(state: NodeState, group: GroupId): Remote {
   return remote
 }
 
-function candidateOf(state: NodeState, group: GroupId, { leader, tried }: Remote): NodeId | null {
+/**
+ * A member that has said that it should not lead is asked only after so many misses. It rarely leads, and if it is stopping,
+ * it may close before it answers: then nobody knows whether a write was applied.
+ */
+const UNWELL_AFTER_MISSES = 3
+
+function candidateOf({ state, now }: Turn, group: GroupId, { leader, tried, misses }: Remote): NodeId | null {
   const mayAsk = (node: NodeId): boolean => canForwardTo(state, node) && !tried.has(node)
   if (leader !== null && mayAsk(leader)) return leader
   const descriptor = descriptorOf(state.shards, group)
@@ -132,5 +138,7 @@ function candidateOf(state: NodeState, group: GroupId, { leader, tried }: Remote
   const named = (descriptor?.replicas ?? []).map(({ node }) => node)
   const wanted = meta === null || group === META_GROUP ? [] : wantedNodes(meta, group)
   const others = mayHaveLeft(state, group) ? state.peers.keys() : []
-  return [...named, ...wanted, ...others].find(mayAsk) ?? null
+  const candidates = [...named, ...wanted, ...others].filter(mayAsk)
+  const well = candidates.find(node => isWell(state, now, node))
+  return well ?? (misses >= UNWELL_AFTER_MISSES ? (candidates[0] ?? null) : null)
 }

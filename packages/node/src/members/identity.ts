@@ -145,6 +145,7 @@ export function receiveHello(
   peer.trusted = false
   if (peer.recording !== null && sameBoot(peer.recording, identity)) return true
   peer.way.reaches = new Map()
+  peer.slowUntil = -Infinity
   peer.recording = { node: from, ...identity }
   turn.state.persisting.peers.push(peer.recording)
   return true
