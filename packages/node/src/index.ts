@@ -8,6 +8,7 @@
 export { pendingOf } from './state/applying.js'
 export { DEFAULT_BALANCE } from './shards/balanceView.js'
 export { createNode } from './create.js'
+export { Drain, DRAIN_LOOK_MS } from './driver/drain.js'
 export * from './driver/ports.js'
 export { rowsElsewhere, type Asking } from './reads/rowsElsewhere.js'
 export { NodeRuntime, type RuntimeEvents, type RuntimeOptions } from './driver/runtime.js'

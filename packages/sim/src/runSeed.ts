@@ -32,6 +32,7 @@ import { MembersOperator } from './operators/membersOperator.js'
 import { Mover } from './operators/mover.js'
 import { Nemesis } from './operators/nemesis.js'
 import { replaceDamaged } from './operators/replacement.js'
+import { RollingRestarts } from './operators/rollingRestarts.js'
 import { ShiftChange } from './operators/shiftChange.js'
 import { Splitter } from './operators/splitter.js'
 import { Upgrader, usesNext } from './operators/upgrader.js'
@@ -112,7 +113,8 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   const leaderMover = new LeaderMover(cluster)
   const shiftChange = new ShiftChange(cluster)
   const upgrader = new Upgrader(cluster)
-  const service = new Service(cluster)
+  const restarts = new RollingRestarts(cluster)
+  const service = new Service(cluster, node => node === restarts.away)
   const bursts = new LeaseBursts(cluster)
   const backups = new Backups(cluster)
   for (const node of cluster.nodes) node.start()
@@ -130,6 +132,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   leaderMover.start()
   shiftChange.start()
   upgrader.start()
+  restarts.start()
   service.start()
   bursts.start()
   backups.start()
@@ -143,6 +146,7 @@ function live(cluster: Cluster, workload: Workload, nemesis: Nemesis): void {
   mover.stop()
   leaderMover.stop()
   shiftChange.stop()
+  restarts.stop()
   service.stop()
   bursts.stop()
   backups.stop()

@@ -36,6 +36,7 @@ import type { Input, NodeInitial, NodeOptions, Orders, Parcel, TurnInput } from 
 import { statusOf } from '../status.js'
 import { needsTurn } from '../quiet.js'
 import { firstTurn, turn } from '../turn.js'
+import { Drain, DRAIN_LOOK_MS, DRAIN_MS_MAX } from './drain.js'
 import { heldShard, keepReading } from './heldShards.js'
 import { Inbox } from './inbox.js'
 import { answersOf, joinFetches } from './jointFetch.js'
@@ -86,9 +87,6 @@ const BACKLOG_MS = 50
 const READS_AT_ONCE_MAX = 256
 /** The log is covered after this long without a write. */
 const COVER_AFTER_MS = 50
-const DRAIN_MS_MAX = 3_000
-/** The other members go on sending requests to a leader until they have heard of the next one. */
-const HEARD_OF_MS = 100
 
 /**
  * Runs one node: gathers what happens into an inbox, takes a turn per round of the event loop, and carries out
@@ -248,12 +246,10 @@ export class NodeRuntime implements KvNode {
     if (this.#closed) return
     this.#put({ kind: 'drain' })
     const { clock } = this.#options
-    const until = clock.monotonic() + DRAIN_MS_MAX
-    let idleFrom = 0
-    while (!this.#failed && clock.monotonic() < until) {
-      if (this.#leads()) idleFrom = clock.monotonic() + HEARD_OF_MS
-      if (!this.#busy() && clock.monotonic() >= idleFrom) break
-      await new Promise(resolve => setTimeout(resolve, 5))
+    const drain = new Drain(this.#state, clock.monotonic())
+    const hasWork = (): boolean => this.#requests.size > 0 || this.#inbox.length > 0
+    while (!this.#failed && !drain.isOver(clock.monotonic(), hasWork())) {
+      await new Promise(resolve => setTimeout(resolve, DRAIN_LOOK_MS))
     }
     this.#closed = true
     this.#disarm()
@@ -281,16 +277,6 @@ export class NodeRuntime implements KvNode {
     await this.#options.log.close()
     await this.#options.store.close()
     this.meter.close()
-  }
-
-  /** Other members, that is: who is alone has nobody to give the leadership to. */
-  #leads(): boolean {
-    const { groups, peers } = this.#state
-    return peers.size > 0 && [...groups.values()].some(group => group.raft?.role === 'leader')
-  }
-
-  #busy(): boolean {
-    return this.#requests.size > 0 || this.#state.calls.ofPeers > 0 || this.#inbox.length > 0
   }
 
   #events(): RuntimeEvents {

@@ -160,6 +160,7 @@ export class Cluster {
       joins,
       electionTimeoutMs,
       heartbeatMs,
+      dialsBack: plan.swarm.cluster.restartsInTurn === true,
       slowTurnMax: plan.swarm.faults.slowTurnMax ?? 0,
       ...(stragglers === undefined
         ? {}

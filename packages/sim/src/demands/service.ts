@@ -33,6 +33,7 @@ type Ask = (done: (outcome: Outcome) => void) => void
  */
 export class Service {
   readonly #cluster: Cluster
+  readonly #isAway: (node: SimNode) => boolean
   #watchers: readonly WatchProbe[] = []
   #serial = 0
   #unanswered = 0
@@ -40,8 +41,10 @@ export class Service {
   /** The longest time that any probe went without success. */
   longest: Micros = 0
 
-  constructor(cluster: Cluster) {
+  /** `isAway`: that member has sent its clients elsewhere. */
+  constructor(cluster: Cluster, isAway: (node: SimNode) => boolean) {
     this.#cluster = cluster
+    this.#isAway = isAway
   }
 
   start(): void {
@@ -65,7 +68,8 @@ export class Service {
     this.#stopped = true
     // Healing renews the connections between members, which requests under way would take for a fault.
     if (faultless === true) schedule.runWhile(() => this.#unanswered > 0, schedule.now + 2 * requestTimeout)
-    if (faultless === true && plan.swarm.cluster.replicas === 0) this.#cluster.nodes.forEach(demandNoSnapshot)
+    const { replicas, restartsInTurn = false } = plan.swarm.cluster
+    if (faultless === true && replicas === 0 && !restartsInTurn) this.#cluster.nodes.forEach(demandNoSnapshot)
     for (const watcher of this.#watchers) watcher.stop()
   }
 
@@ -75,6 +79,11 @@ export class Service {
     let last: Micros | null = null
     const next = (): void => {
       if (this.#stopped) return
+      if (this.#isAway(node)) {
+        if (last !== null) last = schedule.now
+        schedule.after(FAULTLESS_PAUSE, 'probe', next)
+        return
+      }
       this.#unanswered++
       ask(outcome => {
         this.#unanswered--
@@ -144,7 +153,7 @@ export class Service {
   }
 }
 
-/** I63: while nothing breaks, no request fails, whatever is done to shards and leaders. */
+/** I63: while nothing breaks, no request fails, whatever is done to shards and leaders, or in a rolling restart. */
 function demandSuccess({ station }: SimNode, kind: string, outcome: Outcome): void {
   if (outcome.kind !== 'ok') throw new Violation('I63', { node: station, kind, said: said(outcome) })
 }

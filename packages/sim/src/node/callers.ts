@@ -11,6 +11,10 @@ export class Callers {
   #nextRequest = 1
   #nextStream = 1
 
+  get awaitAnswers(): boolean {
+    return this.#requests.size > 0
+  }
+
   request(answered: Answered): number {
     const id = this.#nextRequest++
     this.#requests.set(id, answered)

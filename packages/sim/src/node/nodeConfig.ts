@@ -32,6 +32,8 @@ export interface NodeConfig {
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   readonly slowTurnMax?: Micros
+  /** A peer that connects is dialled at once, as in production. Otherwise the pause runs out, and links stay one-way for longer. */
+  readonly dialsBack?: boolean
   readonly stragglers?: StragglerFaults & { readonly until: Micros }
   readonly limits: NodeLimits
   readonly longCommand: LongCommandBound

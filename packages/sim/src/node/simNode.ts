@@ -1,10 +1,13 @@
 import { type ClientRequest, type GroupId, type NodeId, type WatchRequest } from '@kvorum/model'
 import {
   createNode,
+  Drain,
+  DRAIN_LOOK_MS,
   firstTurn,
   needsTurn,
   LOST_ENTRIES,
   REFUSAL_SENTENCES,
+  statusOf,
   turn,
   type Input,
   type NodeState,
@@ -108,6 +111,11 @@ export class SimNode {
     return this.#inbox.length === 0 && (this.#queue?.idle ?? true)
   }
 
+  /** As a readiness check would find it. */
+  get isReady(): boolean {
+    return this.state !== null && statusOf(this.state, () => 0).ready
+  }
+
   /** The process begins: reads its disks, counts its start, and runs. */
   start(): void {
     if (this.status !== 'down') return
@@ -167,7 +175,7 @@ export class SimNode {
     this.status = 'up'
     this.#view = world.observer.begin(found, state)
     this.#store = this.#openStore()
-    this.#transport = new SimTransport(world, this.station, this.random, {
+    this.#transport = new SimTransport(world, config, this.random, {
       parcels: this.#receiver(),
       up: node => this.put({ kind: 'peerUp', node }),
       down: node => this.put({ kind: 'peerDown', node }),
@@ -215,6 +223,19 @@ export class SimNode {
       // What the kernel holds of the state store reaches its disk before the machine could lose power.
       this.engine.batchSync([], { sync: true })
     }
+  }
+
+  /** The process is asked to end: it hands over what it leads and answers what is open. */
+  shutDown(ended: () => void): void {
+    const drain = new Drain(this.state!, this.clock.monotonic())
+    const look = (): void => {
+      if (!drain.isOver(this.clock.monotonic(), this.#callers.awaitAnswers || this.#inbox.length > 0))
+        return this.#later(DRAIN_LOOK_MS * MILLISECOND, 'drain', look)
+      this.crash(false)
+      ended()
+    }
+    this.put({ kind: 'drain' })
+    look()
   }
 
   /** Its own decision, or the end of what it can do. */

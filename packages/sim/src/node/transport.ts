@@ -7,7 +7,7 @@ import type { Network, NetworkPort } from '../network/network.js'
 import type { Station } from '../network/partition.js'
 import type { Addresses } from './addresses.js'
 import type { FrameCodec } from './frames.js'
-import { nodeOf, stationOf } from './nodeConfig.js'
+import { nodeOf, stationOf, type NodeConfig } from './nodeConfig.js'
 
 export interface TransportEvents {
   parcels(from: NodeId, parcels: readonly Parcel[]): void
@@ -39,6 +39,8 @@ interface Dialled {
   connection: ConnectionId | null
   ready: boolean
   attempts: number
+  /** The last attempt to connect failed. */
+  isUnreached: boolean
   redial: Timer | null
 }
 
@@ -68,6 +70,7 @@ export class SimTransport implements NetworkPort {
   readonly #network: Network
   readonly #addresses: Addresses
   readonly #self: Station
+  readonly #dialsBack: boolean
   readonly #codec: FrameCodec
   readonly #random: Random
   readonly #events: TransportEvents
@@ -79,10 +82,16 @@ export class SimTransport implements NetworkPort {
   #removed: ReadonlySet<NodeId> = new Set()
   #closed = false
 
-  constructor(world: TransportWorld, self: Station, random: Random, events: TransportEvents) {
+  constructor(
+    world: TransportWorld,
+    config: Pick<NodeConfig, 'station' | 'dialsBack'>,
+    random: Random,
+    events: TransportEvents,
+  ) {
     this.#network = world.network
     this.#addresses = world.addresses
-    this.#self = self
+    this.#self = config.station
+    this.#dialsBack = config.dialsBack === true
     this.#codec = world.codec
     this.#random = random
     this.#events = events
@@ -171,6 +180,7 @@ export class SimTransport implements NetworkPort {
     const wasReady = link.ready
     link.connection = null
     link.ready = false
+    link.isUnreached = !wasReady
     if (wasReady && link.lane === 'control') this.#events.down(link.peer)
     if (!this.#closed) this.#redial(link)
   }
@@ -179,7 +189,15 @@ export class SimTransport implements NetworkPort {
     const refusal = this.#judge(from)
     if (refusal === null) {
       this.#accepted.set(connection, { from, decoder: this.#codec.decoder(), identity: null })
+      if (this.#dialsBack) this.#dialBack(from)
     } else this.#turnAway(connection, refusal)
+  }
+
+  #dialBack(peer: NodeId): void {
+    const link = this.#links.get(`${peer} control`)
+    if (link === undefined || link.redial === null || !link.isUnreached) return
+    this.#cancelRedial(link)
+    this.#dial(link)
   }
 
   /** As the acceptor of production does. */
@@ -239,7 +257,16 @@ export class SimTransport implements NetworkPort {
     const known = this.#links.get(key)
     const urls = this.#peers.get(peer)
     if (known !== undefined || urls === undefined) return known ?? null
-    const link: Dialled = { peer, lane, urls, connection: null, ready: false, attempts: 0, redial: null }
+    const link: Dialled = {
+      peer,
+      lane,
+      urls,
+      connection: null,
+      ready: false,
+      attempts: 0,
+      isUnreached: false,
+      redial: null,
+    }
     this.#links.set(key, link)
     this.#dial(link)
     return link

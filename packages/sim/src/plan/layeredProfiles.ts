@@ -26,6 +26,7 @@ import {
   withStragglers,
   withTurnover,
 } from './races.js'
+import { withRollingRestarts } from './rollingRestarts.js'
 import { withSharedStreams } from './sharedStreams.js'
 import { withSlowSnapshots } from './slowSnapshots.js'
 import { withTightMemory } from './tightMemory.js'
@@ -71,6 +72,7 @@ export const LAYERED_PROFILES = {
   shortLogs: { add: withShortLogs, bases: ['shards', 'moves'] },
   catchUps: { add: withCatchUps, bases: ['shards'] },
   faultless: { add: withoutFaults, bases: ['links'] },
+  rollingRestarts: { add: withRollingRestarts, bases: ['links'] },
   busy: { add: withLongTurns, bases: ['shards', 'moves', 'merges', 'resends', 'members', 'elections'] },
   handovers: {
     add: withHandovers,

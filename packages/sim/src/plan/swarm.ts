@@ -71,6 +71,8 @@ export interface ClusterOptions {
   readonly handsOver?: boolean
   /** Leaders are killed one at a time, and must be replaced long before an election timeout is over. */
   readonly failsOver?: boolean
+  /** Members are stopped and started one at a time; see operators/rollingRestarts.ts. */
+  readonly restartsInTurn?: boolean
   /** The cluster goes back and forth between two members and one, and each removal comes with a split. */
   readonly pairs?: boolean
   /** With a merge instead. */

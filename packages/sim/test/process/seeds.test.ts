@@ -29,7 +29,7 @@ t.test('seeds of the other profiles', async t => {
     [2, 'elections,powerLoss,fullDisks,partitions,members,upkeep'],
     [
       1,
-      'shards,moves,sessions,shardClocks,shardUpgrades,shardDisks,overload,merges,pairs,expiries,faultless',
+      'shards,moves,sessions,shardClocks,shardUpgrades,shardDisks,overload,merges,pairs,expiries,faultless,rollingRestarts',
     ],
   ] as const
   for (const [seeds, profiles] of runs) {
