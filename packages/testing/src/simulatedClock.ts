@@ -34,9 +34,9 @@ export class SimulatedClock implements Clock {
 
   /**
    * Calls `callback` once after `ms` simulated milliseconds, and returns a function that cancels the timer. Use it
-   * instead of `setTimeout`.
+   * instead of `setTimeout`. If the callback throws or rejects, the simulation fails.
    */
-  timer(ms: number, callback: () => void): () => void {
+  timer(ms: number, callback: () => unknown): () => void {
     const time = this.#schedule.now + Math.max(1, Math.round(ms * MILLISECOND))
     if (Number.isNaN(time))
       throw new KvorumError(
@@ -46,7 +46,10 @@ export class SimulatedClock implements Clock {
     // Simulated time never gets this far.
     if (time > Number.MAX_SAFE_INTEGER) return () => undefined
     const due = this.#due.get(time) ?? this.#begin(time)
-    const act = (): void => callback()
+    const act = (): void => {
+      const result = callback()
+      if (result instanceof Promise) result.catch((error: unknown) => this.#fail(error))
+    }
     due.add(act)
     return () => due.delete(act)
   }
@@ -54,6 +57,13 @@ export class SimulatedClock implements Clock {
   /** Resolves after `ms` simulated milliseconds. Rejects with the signal's reason if it is aborted first. */
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
     return sleep(this, ms, signal)
+  }
+
+  /** Thrown in an event, the error gets the seed and the history. */
+  #fail(error: unknown): void {
+    this.#schedule.at(this.#schedule.now, 'timer', () => {
+      throw error
+    })
   }
 
   #begin(time: Micros): Set<() => void> {

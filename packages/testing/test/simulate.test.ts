@@ -340,6 +340,17 @@ t.test('an endless sleep lasts until its signal is aborted', async t => {
   })
 })
 
+t.test('a timer whose callback rejects fails the simulation, with the seed', async t => {
+  const failing = simulate({ seed: 42, nodes: 1 }, async ({ clock }) => {
+    clock.timer(10, async () => {
+      await clock.sleep(10)
+      throw new Error('out of pens')
+    })
+    await clock.sleep(1_000)
+  })
+  await t.rejects(failing, { message: /^out of pens\nsimulated with seed 42/ })
+})
+
 t.test('a thrown object is shown, with the seed', async t => {
   const thrown: unknown = Object.assign(Object.create(null) as object, { order: 7 })
   const failing = simulate({ seed: 42, nodes: 1 }, () => {
