@@ -392,4 +392,28 @@ export const MUTANTS: readonly Mutant[] = [
     draw: 18,
     seeds: [13],
   },
+  {
+    id: 'M120',
+    title:
+      'a late hello makes a restarted member doubt its new connection, and relay through one that is about to stop',
+    file: 'node/dist/members/ways.js',
+    text: ' && !isConnecting',
+    replacement: '',
+    profile: 'rollingRestarts',
+    draw: 18,
+    seeds: [23],
+    test: 'node/dist/test/ways.test.js',
+    breaks: 'I63',
+  },
+  {
+    id: 'M121',
+    title: 'a stopping leader closes before the others have heard of the next one',
+    file: 'node/dist/driver/drain.js',
+    text: ' && now >= this.#idleFrom',
+    replacement: '',
+    profile: 'rollingRestarts',
+    draw: 18,
+    seeds: [1],
+    breaks: 'I63',
+  },
 ]
