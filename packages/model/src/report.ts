@@ -128,6 +128,8 @@ export interface ShardOverview {
   /** 0: not known where this is answered. */
   readonly dataBytes: number
   readonly operation: 'none' | 'move' | 'split' | 'merge'
+  /** It has no leader, and too few of its replicas are running to elect one. During a move, the old replicas count too. */
+  readonly isWithoutMajority?: true
 }
 
 export type EventKind =

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { MemberOverview, MemberReport, ShardOverview } from '@kvorum/model'
 import { SILENT } from '#src/logging.js'
-import { diagnose, type Facts } from '#src/overview/diagnosis.js'
+import { diagnose, markedShards, type Facts } from '#src/overview/diagnosis.js'
 import { EVENT_KINDS } from '#src/overview/eventKinds.js'
 import { EventLog } from '#src/overview/eventLog.js'
 
@@ -346,4 +346,18 @@ t.test('events are kept after a line that was cut short, and after the file was 
   }
   t.strictSame(await textsAfter('{"number":1,"te'), ['new'])
   t.strictSame(await textsAfter(`${'x'.repeat(600 * 1024)}\n`, rmSync), ['new'])
+})
+
+t.test('the report marks a shard that cannot finish its move, for lack of its old replicas', async t => {
+  const isMarked = (from: string, leader = '') =>
+    markedShards(
+      facts([...THREE, member('4', null)], {
+        shards: [{ id: 7, leader, replicas: ['1'] } as never],
+        movingFrom: new Map([[7, from.split('')]]),
+      }),
+    )[0]!.isWithoutMajority === true
+  t.strictSame(
+    [isMarked('156'), isMarked('145'), isMarked('125'), isMarked('156', '1')],
+    [true, true, false, false],
+  )
 })

@@ -1,18 +1,21 @@
 import type { pb } from '@kvorum/protocol'
 import { nameOf } from './shardNames.js'
-import { shardState } from './shardState.js'
+import { isWithoutMajority, shardState, TO_RESTORE_MAJORITY, type ShardList } from './shardState.js'
 
 /** The most by which the balancer lets the numbers of replicas, or of leaderships, differ. */
 const SPREAD_MAX = 2
 const NO_STEP = 'No step is planned right now.'
 
 /** Why the balancer has no step. It also has none while it waits, so that alone does not mean that all is balanced. */
-export function idleText({ replicas }: pb.PlanShardsResponse, list: pb.ListShardsResponse | null): string {
+export function idleText({ replicas }: pb.PlanShardsResponse, list: ShardList | null): string {
   if (list === null) return NO_STEP
   const open = [
     ...unsteadyShards(list),
     ...missingReplicas(list, replicas),
     ...membersToLeave(list, replicas),
+    ...(list.shards.some(shard => isWithoutMajority(list, shard))
+      ? [`A shard without a majority cannot move.\n${TO_RESTORE_MAJORITY}`]
+      : []),
   ]
   if (open.length > 0) return [NO_STEP, ...open].join('\n')
   if (isUneven(list))
@@ -25,14 +28,17 @@ export function idleText({ replicas }: pb.PlanShardsResponse, list: pb.ListShard
     : 'Nothing to do: replicas and leaders of all shards with a majority are balanced.'
 }
 
-const unsteadyShards = (list: pb.ListShardsResponse): string[] =>
+const unsteadyShards = (list: ShardList): string[] =>
   list.shards.flatMap(shard => {
     const state = shardState(list, shard)
     return state === 'steady' ? [] : [`shard ${shard.shard}: ${state}`]
   })
 
-function missingReplicas({ shards, nodes }: pb.ListShardsResponse, replicas: number): string[] {
-  const count = shards.filter(({ replica_ids: ids }) => ids.length < replicas).length
+function missingReplicas(list: ShardList, replicas: number): string[] {
+  const { shards, nodes } = list
+  const count = shards.filter(
+    shard => shard.replica_ids.length < replicas && !isWithoutMajority(list, shard),
+  ).length
   if (count === 0) return []
   const short = `${count === 1 ? '1 shard has' : `${count} shards have`} fewer than ${replicas} replicas`
   const eligible = nodes.filter(node => !node.draining && !node.is_learner)

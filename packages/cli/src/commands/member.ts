@@ -12,8 +12,8 @@ import { createPrinter, printHeaderFields, type Printer } from '../format/printe
 import { endpointsOf } from '../globals.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
 import { withConnection } from '../session.js'
-import { findMember, listShards, parseMember } from './shardNames.js'
-import { isWithoutMajority } from './shardState.js'
+import { findMember, parseMember } from './shardNames.js'
+import { examineShards, isWithoutMajority } from './shardState.js'
 
 const NO_FLAGS = {} as const
 const PEER_URLS = {
@@ -115,7 +115,7 @@ const WHILE_ONE_IS_DOWN =
 
 /** What to do before a member can be added. The list of shards only refines the advice, so it may fail. */
 async function adviceWhileDown(connection: Connection): Promise<string> {
-  const known = await listShards(connection).catch(() => null)
+  const known = await examineShards(connection).catch(() => null)
   return known?.shards.some(shard => isWithoutMajority(known, shard)) === true
     ? `${WHILE_ONE_IS_DOWN} At least one shard has no majority, and new members cannot restore it. ` +
         'If the member is lost too, see kvorum recover --help. Otherwise start it'

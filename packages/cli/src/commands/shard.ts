@@ -15,7 +15,7 @@ import {
   throwAsTyped,
   type Names,
 } from './shardNames.js'
-import { shardState } from './shardState.js'
+import { examineShards, shardState, type ShardList } from './shardState.js'
 import { defineRootVerb, NO_FLAGS } from './verb.js'
 
 const TITLES = ['SHARD', 'FROM', 'TO', 'LEADER', 'REPLICAS', 'EPOCH', 'SIZE', 'STATE']
@@ -23,7 +23,7 @@ const TITLES = ['SHARD', 'FROM', 'TO', 'LEADER', 'REPLICAS', 'EPOCH', 'SIZE', 'S
 /** An end without a key is the end of all keys. */
 const endOf = ({ end }: pb.ShardDescription): string => (end.length === 0 ? '-' : quote(end))
 
-const rowsOf = (response: pb.ListShardsResponse): string[][] =>
+const rowsOf = (response: ShardList): string[][] =>
   response.shards.map(shard => [
     String(shard.shard),
     quote(shard.start),
@@ -48,7 +48,9 @@ const list = defineRootVerb({
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: () => accepted(null),
-  ask: connection => listShards(connection),
+  prints: 'kvorum.v1.Shard/List',
+  ask: connection => examineShards(connection),
+  json: ({ stuck: _stuck, ...response }) => response,
   simple: (out, response) => {
     for (const row of rowsOf(response)) out.line(row.join(', '))
   },
@@ -58,7 +60,7 @@ const list = defineRootVerb({
   table: response => ({ head: TITLES, rows: rowsOf(response) }),
 })
 
-function printShardFields(out: Printer, response: pb.ListShardsResponse, shard: pb.ShardDescription): void {
+function printShardFields(out: Printer, response: ShardList, shard: pb.ShardDescription): void {
   out.field('Shard', shard.shard)
   out.field('Start', shard.start)
   out.field('End', shard.end)
@@ -223,11 +225,12 @@ const plan = defineRootVerb({
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
   prepare: () => accepted(null),
+  prints: 'kvorum.v1.Shard/Plan',
   ask: async connection => {
     const response = await connection.call('kvorum.v1.Shard/Plan', {})
     if (response.steps.length > 0) return { names: await memberNames(connection), known: null, ...response }
     // The list only explains an empty plan, so the command works without it.
-    return { names: { nodes: [] }, known: await listShards(connection).catch(() => null), ...response }
+    return { names: { nodes: [] }, known: await examineShards(connection).catch(() => null), ...response }
   },
   json: ({ names: _names, known: _known, ...response }) => response,
   simple: (out, response) => {

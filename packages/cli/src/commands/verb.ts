@@ -24,7 +24,8 @@ interface Verb<Table extends FlagTable, Prepared, Response extends Answer> {
   readonly flags: Table
   readonly rest: RestRule
   prepare(args: Arguments<Table>): Parsed<Prepared>
-  /** Its last call is the one whose answer is printed. */
+  /** The call whose answer is printed; by default the last one that `ask` makes. */
+  readonly prints?: RpcName
   ask(connection: Connection, prepared: Prepared, io: Io): Promise<Response>
   simple(out: Printer, response: Response, prepared: Prepared): void
   /** Beside the header. */
@@ -58,7 +59,7 @@ export const defineVerb = <Table extends FlagTable, Prepared, Response extends A
         }
         const response = await verb.ask({ ...connection, call }, prepared, io)
         const out = createPrinter(io, globals)
-        printAnswer(out, asked, response as never, {
+        printAnswer(out, verb.prints ?? asked, response as never, {
           simple: () => verb.simple(out, response, prepared),
           fields: () => {
             printHeaderFields(out, response.header)

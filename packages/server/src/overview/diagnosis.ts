@@ -86,9 +86,14 @@ const isUnstarted = (member: MemberOverview, facts: Facts): boolean =>
 const isLed = (id: number, { members }: Facts): boolean =>
   members.some(({ report }) => report?.replicas.some(({ shard, isLeader }) => shard === id && isLeader))
 
-/** How many more voters may be lost, and what that means. Negative: a majority is lost already. */
-function margin(facts: Facts): { readonly spare: number; readonly text: string } {
-  const { members, shards, metaVoters = [] } = facts
+interface Spares {
+  readonly ofCluster: number
+  readonly spareOfShard: (shard: ShardOverview) => number
+}
+
+/** How many more voters may be lost. Negative: a majority is lost already. */
+function sparesIn(facts: Facts): Spares {
+  const { members, metaVoters = [] } = facts
   const unstarted = members.filter(member => isUnstarted(member, facts)).map(({ id }) => id)
   const voters = members.filter(({ isLearner }) => !isLearner)
   const running = new Set(voters.filter(voter => isRunning(voter, facts)).map(({ id }) => id))
@@ -96,8 +101,6 @@ function margin(facts: Facts): { readonly spare: number; readonly text: string }
     const voting = ids.filter(id => !unstarted.includes(id))
     return voting.filter(id => running.has(id)).length - Math.floor(voting.length / 2) - 1
   }
-  const ofCluster = spareOf(metaVoters.length > 0 ? metaVoters : voters.map(({ id }) => id))
-  if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority, nothing can be written' }
   const spareOfShard = ({ id, replicas }: ShardOverview): number => {
     const from = facts.movingFrom?.get(id) ?? []
     if (from.length === 0) return spareOf(replicas)
@@ -105,6 +108,22 @@ function margin(facts: Facts): { readonly spare: number; readonly text: string }
     const least = Math.min(spareOf(from), spareOf(replicas))
     return isLed(id, facts) ? Math.max(0, least) : least
   }
+  return { ofCluster: spareOf(metaVoters.length > 0 ? metaVoters : voters.map(({ id }) => id)), spareOfShard }
+}
+
+/** The shards, with a mark on those that have no majority. */
+export function markedShards(facts: Facts): ShardOverview[] {
+  const { spareOfShard } = sparesIn(facts)
+  return facts.shards.map(shard =>
+    shard.leader === '' && spareOfShard(shard) < 0 ? { ...shard, isWithoutMajority: true } : shard,
+  )
+}
+
+/** The fewest voters that any group can spare, and what that means. */
+function margin(facts: Facts): { readonly spare: number; readonly text: string } {
+  const { shards } = facts
+  const { ofCluster, spareOfShard } = sparesIn(facts)
+  if (ofCluster < 0) return { spare: ofCluster, text: 'Without a majority, nothing can be written' }
   const spare = shards.reduce((least, shard) => Math.min(least, spareOfShard(shard)), ofCluster)
   const stopped = shards.filter(shard => spareOfShard(shard) < 0).map(({ id }) => id)
   return {

@@ -19,7 +19,7 @@ import { answerOfTimes } from '../past/clusterTimes.js'
 import type { RevisionTimes } from '../past/revisionTimes.js'
 import type { Quotas } from '../quotas/quotas.js'
 import type { TlsStatus } from '../tls/setup.js'
-import { diagnose } from './diagnosis.js'
+import { diagnose, markedShards } from './diagnosis.js'
 import type { EventLog } from './eventLog.js'
 import { ownReport } from './ownReport.js'
 import type { VitalsMeter } from './vitals.js'
@@ -160,7 +160,8 @@ export class Overview {
     }
     const elections = this.#events.electionsSince(Date.now() - ELECTIONS_MS)
     const known = { plan: node.shardPlan(), elections, metaVoters: metaVoters.map(id => id.toString(16)) }
-    return { ...facts, findings: diagnose({ ...facts, ...known, movingFrom: movingFrom(view) }) }
+    const all = { ...facts, ...known, movingFrom: movingFrom(view) }
+    return { ...facts, shards: markedShards(all), findings: diagnose(all) }
   }
 
   async #overviewOf(member: Member): Promise<MemberOverview> {

@@ -42,7 +42,7 @@ export function orphanedShards(
       code: 'majorityRemoved',
       severity: 'critical',
       text: `Too many replicas were on members that have been removed, so ${shardsText(ids)} cannot be written.`,
-      next: 'If those members are lost, new ones cannot help: kvorum recover --help',
+      next: 'Start them again with their data: they hand it over and exit. If they are lost, new members cannot help: kvorum recover --help',
     },
   ]
 }

@@ -1,0 +1,51 @@
+import t from 'tap'
+import { KvorumError } from '@kvorum/client'
+import { codec } from '@kvorum/protocol'
+import type { Io } from '#src/io.js'
+import { run } from '#src/run.js'
+import { record, type Script } from './fakes.js'
+
+const LIST = 'kvorum.v1.Shard/List'
+const PLAN = 'kvorum.v1.Shard/Plan'
+const REPORT = 'kvorum.v1.Report/Cluster'
+
+const NODES = ['a', 'b', 'c'].map((name, at) => ({ node_id: String(10 + at), name, connected: true }))
+const HEALTHY = { shard: '1', leader_id: '11', replica_ids: ['10', '11', '12'] }
+
+/** The other two members that held shard 2 have been removed. */
+const REMOVED: Script['answers'] = {
+  [LIST]: {
+    replicas: '3',
+    nodes: NODES,
+    shards: [HEALTHY, { shard: '2', replica_ids: ['10'], state: 'MOVING' }],
+  },
+  [PLAN]: { replicas: '3' },
+  [REPORT]: { json: JSON.stringify({ shards: [{ id: 1 }, { id: 2, isWithoutMajority: true }] }) },
+}
+
+async function play(line: string, answers: Script['answers'] = {}, io: Partial<Io> = {}) {
+  const recorder = record({ answers })
+  const status = await run({ ...recorder.io, ...io }, line.split(' '))
+  return { status, out: recorder.out(), err: recorder.err(), calls: recorder.calls.map(({ name }) => name) }
+}
+
+t.test('a shard whose majority was removed is not shown as just moving', async t => {
+  t.match((await play('shard list', REMOVED)).out, /steady\n2, .* moving, no majority\n$/)
+  t.notMatch((await play('shard list -w json', REMOVED)).out, 'stuck')
+  const { out } = await play('shard plan', REMOVED)
+  t.match(out, /shard 2: moving, no majority\n.*cannot move.*kvorum recover --help/s)
+  t.notMatch(out, 'fewer than 3 replicas')
+  const older = { ...REMOVED, [REPORT]: new KvorumError('ERR_KV_UNAVAILABLE', 'unknown service') }
+  t.match(await play('shard list', older), { status: 0, out: /moving\n$/ })
+})
+
+t.test('the calls that explain an answer do not change its protobuf form', async t => {
+  for (const [line, message] of [
+    ['shard list', 'kvorum.v1.ListShardsResponse'],
+    ['shard plan', 'kvorum.v1.PlanShardsResponse'],
+  ] as const) {
+    const written: Uint8Array[] = []
+    await play(`${line} -w protobuf`, REMOVED, { write: output => void written.push(Buffer.from(output)) })
+    t.equal(codec(message).decode(Buffer.concat(written)).replicas, 3, line)
+  }
+})
