@@ -1,8 +1,9 @@
 import t from 'tap'
 import { KvorumError } from '@kvorum/client'
 import { codec } from '@kvorum/protocol'
-import type { Io } from '#src/io.js'
+import type { Io, Screen } from '#src/io.js'
 import { run } from '#src/run.js'
+import type { Typed } from '#src/shell/prompt.js'
 import { record, type Script } from './fakes.js'
 
 const LIST = 'kvorum.v1.Shard/List'
@@ -47,5 +48,49 @@ t.test('the calls that explain an answer do not change its protobuf form', async
     const written: Uint8Array[] = []
     await play(`${line} -w protobuf`, REMOVED, { write: output => void written.push(Buffer.from(output)) })
     t.equal(codec(message).decode(Buffer.concat(written)).replicas, 3, line)
+  }
+})
+
+const REMOVE = 'etcdserverpb.Cluster/MemberRemove'
+
+/** Members d and e are down, and hold two replicas of shard 2. */
+const DOWN: Script['answers'] = {
+  [LIST]: {
+    replicas: '3',
+    nodes: [...NODES, { node_id: '13', name: 'd' }, { node_id: '14', name: 'e' }],
+    shards: [HEALTHY, { shard: '2', replica_ids: ['10', '13', '14'] }],
+  },
+  'etcdserverpb.Cluster/MemberList': { members: [{ ID: '13', name: 'd', peerURLs: ['http://p:1'] }] },
+}
+
+const typing = (typed: Typed): Partial<Io> => ({ prompt: async () => typed, errorScreen: {} as Screen })
+
+t.test(
+  'at a terminal, a member that a shard without a majority needs is removed only after a yes',
+  async t => {
+    for (const line of ['member remove d', 'member replace d']) {
+      for (const typed of [{ kind: 'line', line: '' }, { kind: 'interrupted' }] as const) {
+        const { status, err, calls } = await play(line, DOWN, typing(typed))
+        t.strictSame([status, calls.includes(REMOVE)], [1, false], line)
+        t.match(err, /^Warning: shard 2 has no majority.*kvorum recover --help.*d was not removed/s)
+      }
+      const { status, calls } = await play(line, DOWN, typing({ kind: 'line', line: 'y' }))
+      t.strictSame([status, calls.includes(REMOVE)], [0, true], line)
+    }
+  },
+)
+
+t.test('a script is warned, and its removal goes ahead', async t => {
+  t.match(await play('member remove d', DOWN), { status: 0, out: /^Member d removed/, err: /no majority/ })
+})
+
+t.test('other removals ask nothing', async t => {
+  const denied = new KvorumError('ERR_KV_PERMISSION_DENIED', 'etcdserver: permission denied')
+  for (const [line, answers] of [
+    ['member remove b', DOWN],
+    ['member remove d', { [LIST]: denied }],
+  ] as const) {
+    const { status, err } = await play(line, answers, typing({ kind: 'ended' }))
+    t.strictSame([status, err], [0, ''], line)
   }
 })

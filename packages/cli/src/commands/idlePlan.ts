@@ -1,6 +1,12 @@
 import type { pb } from '@kvorum/protocol'
 import { nameOf } from './shardNames.js'
-import { isWithoutMajority, shardState, TO_RESTORE_MAJORITY, type ShardList } from './shardState.js'
+import {
+  isWithoutMajority,
+  shardState,
+  shardsWithoutMajority,
+  TO_RESTORE_MAJORITY,
+  type ShardList,
+} from './shardState.js'
 
 /** The most by which the balancer lets the numbers of replicas, or of leaderships, differ. */
 const SPREAD_MAX = 2
@@ -13,7 +19,7 @@ export function idleText({ replicas }: pb.PlanShardsResponse, list: ShardList | 
     ...unsteadyShards(list),
     ...missingReplicas(list, replicas),
     ...membersToLeave(list, replicas),
-    ...(list.shards.some(shard => isWithoutMajority(list, shard))
+    ...(shardsWithoutMajority(list).length > 0
       ? [`A shard without a majority cannot move.\n${TO_RESTORE_MAJORITY}`]
       : []),
   ]

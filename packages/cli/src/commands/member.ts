@@ -12,6 +12,7 @@ import { createPrinter, printHeaderFields, type Printer } from '../format/printe
 import { endpointsOf } from '../globals.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
 import { withConnection } from '../session.js'
+import { confirmRemoval } from './riskyRemoval.js'
 import { findMember, parseMember } from './shardNames.js'
 import { examineShards, isWithoutMajority } from './shardState.js'
 
@@ -195,6 +196,7 @@ const byId = (
     prepare: ({ rest: [id = ''] }) => parseMemberId(id),
     run: (io, globals, ID) =>
       withConnection(io, globals, async connection => {
+        if (verb === 'remove') await confirmRemoval(io, connection, ID)
         const response = await connection.call(`etcdserverpb.Cluster/${change}`, { ID })
         const line = done(hex(ID), clusterOf(response.header))
         printChange(createPrinter(io, globals), change, response, line)
@@ -254,6 +256,7 @@ const replace = defineClientCommand<typeof NO_FLAGS, string>({
         io.say(`Error: there is no member "${name}". kvorum member list shows all members.`)
         return FAILED
       }
+      await confirmRemoval(io, connection, lost.ID)
       const newName = lost.name === '' ? name : lost.name
       await connection.call('etcdserverpb.Cluster/MemberRemove', { ID: lost.ID }).catch((error: unknown) => {
         throw mayHaveApplied(error) ? new Explained(error, afterUnsureRemoval(lost, newName)) : error

@@ -51,3 +51,15 @@ export function isWithoutMajority(
   const reached = nodes.filter(({ node_id: id, connected }) => connected && replicas.includes(id))
   return leader === 0n && (2 * reached.length <= replicas.length || stuck.includes(shard))
 }
+
+export const shardsWithoutMajority = (list: ShardList): pb.ShardDescription[] =>
+  list.shards.filter(shard => isWithoutMajority(list, shard))
+
+const SHARDS_NAMED = 10
+
+/** As in "shards 2, 5 have no majority". */
+export function noMajorityText(shards: readonly pb.ShardDescription[]): string {
+  const named = shards.slice(0, SHARDS_NAMED).map(({ shard }) => shard)
+  const more = shards.length > named.length ? ` and ${shards.length - named.length} more` : ''
+  return `${shards.length === 1 ? `shard ${named[0]} has` : `shards ${named.join(', ')}${more} have`} no majority`
+}
