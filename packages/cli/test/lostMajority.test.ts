@@ -94,3 +94,19 @@ t.test('other removals ask nothing', async t => {
     t.strictSame([status, err], [0, ''], line)
   }
 })
+
+t.test('a drain names the shard without a majority that holds it up', async t => {
+  const nowhere = new KvorumError(
+    'ERR_KV_UNAVAILABLE',
+    'kvorum: no other member can take the replicas: add a member first',
+  )
+  for (const answers of [DOWN, REMOVED]) {
+    const refused = { ...answers, 'kvorum.v1.Shard/Drain': nowhere }
+    t.match(await play('node drain a', refused), {
+      status: 1,
+      err: /^Error: a cannot .* shard 2 has no majority/,
+    })
+    t.match(await play('node drain b', refused), { status: 1, err: /add a member first$/ })
+    t.match(await play('node drain a', answers), { status: 0, err: /^Warning: .* shard 2 has no majority/ })
+  }
+})

@@ -1,8 +1,10 @@
 import type { pb } from '@kvorum/protocol'
 import type { Command } from '../command.js'
+import type { Connection } from '../connection.js'
 import type { Printer } from '../format/printer.js'
 import { accepted } from '../parsed.js'
-import { hex, listShards, memberNamed, parseMember } from './shardNames.js'
+import { hex, listShards, memberNamed, nameOf, parseMember } from './shardNames.js'
+import { noMajorityText, shardsWithoutMajority, TO_RESTORE_MAJORITY, withStuckMoves } from './shardState.js'
 import { defineRootVerb, NO_FLAGS } from './verb.js'
 
 const TITLES = ['ID', 'NAME', 'STATE', 'SHARDS', 'LEADS']
@@ -50,6 +52,22 @@ function printNodeFields(out: Printer, { nodes }: pb.ListShardsResponse): void {
   }
 }
 
+async function obstacleToDrain(
+  connection: Connection,
+  known: pb.ListShardsResponse,
+  id: bigint,
+): Promise<string | null> {
+  const shards = shardsWithoutMajority(await withStuckMoves(connection, known)).filter(
+    ({ replica_ids: replicas }) => replicas.includes(id),
+  )
+  return shards.length === 0
+    ? null
+    : `${nameOf(known, id)} cannot hand over all its replicas while ${noMajorityText(shards)}.\n${TO_RESTORE_MAJORITY}`
+}
+
+const isNowhereToGo = (error: unknown): boolean =>
+  error instanceof Error && error.message.includes('no other member can take the replicas')
+
 const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Command =>
   defineRootVerb({
     name: `node ${verb}`,
@@ -58,11 +76,23 @@ const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Co
     flags: NO_FLAGS,
     rest: { least: 1, most: 1 },
     prepare: ({ rest: [node = ''] }) => parseMember(node),
-    ask: async (connection, node) =>
-      connection.call('kvorum.v1.Shard/Drain', {
-        node_id: memberNamed(await listShards(connection), node),
-        undo: verb === 'undrain',
-      }),
+    prints: 'kvorum.v1.Shard/Drain',
+    ask: async (connection, node, io) => {
+      const known = await listShards(connection)
+      const request = { node_id: memberNamed(known, node), undo: verb === 'undrain' }
+      const response = await connection
+        .call('kvorum.v1.Shard/Drain', request)
+        .catch(async (error: unknown) => {
+          // The server advises adding a member, which does not help a shard without a majority.
+          const reason = isNowhereToGo(error)
+            ? await obstacleToDrain(connection, known, request.node_id)
+            : null
+          throw reason === null ? error : new Error(reason, { cause: error })
+        })
+      const obstacle = request.undo ? null : await obstacleToDrain(connection, known, request.node_id)
+      if (obstacle !== null) io.say(`Warning: ${obstacle}`)
+      return response
+    },
     simple: (out, _, node) => out.line(`Member ${node} ${done}`),
   })
 
