@@ -1,6 +1,7 @@
 import t from 'tap'
 import { KvorumError } from '@kvorum/client'
 import { codec } from '@kvorum/protocol'
+import { statusNotes } from '#src/commands/statusNotes.js'
 import type { Io, Screen } from '#src/io.js'
 import { run } from '#src/run.js'
 import type { Typed } from '#src/shell/prompt.js'
@@ -109,4 +110,23 @@ t.test('a drain names the shard without a majority that holds it up', async t =>
     t.match(await play('node drain b', refused), { status: 1, err: /add a member first$/ })
     t.match(await play('node drain a', answers), { status: 0, err: /^Warning: .* shard 2 has no majority/ })
   }
+})
+
+t.test('status warns of a shard without a majority, which the member may not hold', async t => {
+  const remembered = {
+    [LIST]: {
+      replicas: '3',
+      nodes: NODES,
+      shards: [{ shard: '2', leader_id: '10', replica_ids: ['10', '13', '14'] }],
+    },
+  }
+  for (const answers of [DOWN, REMOVED, remembered])
+    t.match(await play('status', answers), { status: 0, err: /^Warning: shard 2 has no majority/ })
+  t.equal((await play('endpoint status', DOWN)).err, '')
+})
+
+t.test('status says whose Raft indexes come from another log', async t => {
+  const list = codec('kvorum.v1.ListShardsResponse').fromJson(DOWN[LIST])
+  t.match(statusNotes(list, [10n, 13n])[0], /those of shard 1.*\(d\).*group 0/)
+  t.notMatch(statusNotes(list, [10n, 11n]).join(), 'group 0')
 })

@@ -14,6 +14,8 @@ import type { Format, GlobalValues } from '../globals.js'
 import type { Io } from '../io.js'
 import { accepted, rejected } from '../parsed.js'
 import { ALL_COLUMNS, FEW_COLUMNS, statusFields, statusRow } from './status.js'
+import type { ShardList } from './shardState.js'
+import { placedShards, statusNotes } from './statusNotes.js'
 
 const FORMATS: readonly Format[] = ['simple', 'json', 'fields', 'table']
 
@@ -83,9 +85,13 @@ const statusNamed = (
     run: async (io, globals, flags) => {
       if (flags.watch === true) return watchStatus(io, globals, flags.interval ?? 0)
       const endpoints = await endpointsToAsk(io, globals, flags)
-      const answers = await askEvery(io, globals, endpoints, connection =>
-        connection.call('etcdserverpb.Maintenance/Status', {}),
-      )
+      let shards: Promise<ShardList | null> | undefined
+      const answers = await askEvery(io, globals, endpoints, async connection => {
+        const status = await connection.call('etcdserverpb.Maintenance/Status', {})
+        // Only the first member to answer is asked about the shards.
+        if (name === 'status') await (shards ??= placedShards(connection))
+        return status
+      })
       const found = answered(io, 'status', answers)
       print(
         createPrinter(io, globals),
@@ -97,6 +103,8 @@ const statusNamed = (
           fields: out => statusFields(out, endpoint, value),
         })),
       )
+      const shown = found.map(({ value }) => value.header?.member_id ?? 0n)
+      for (const note of statusNotes((await shards) ?? null, shown)) io.say(note)
       return found.length === answers.length ? DONE : FAILED
     },
   })
