@@ -1,4 +1,4 @@
-import { META_GROUP, nodeId, type ClientRequest } from '@kvorum/model'
+import { META_GROUP, nodeId, type ClientRequest, type NodeId } from '@kvorum/model'
 import { encodeMetaCommand, type MemberCommand } from '@kvorum/placement'
 import t from 'tap'
 import { MiniCluster } from './miniCluster.js'
@@ -21,4 +21,19 @@ t.test('the last member that has data stays, also without strict checks', async 
   t.match(removed, { ok: false, error: { code: 'notEnoughStarted', outcome: 'notApplied' } })
   const other = cluster.ask(node, change({ kind: 'removeMember', node: newcomer, strict: false }))
   t.equal(reply(other).kind, 'members', 'whoever never started may go')
+})
+
+t.test('a refusal from the address of a removed member is not logged', async t => {
+  const cluster = new MiniCluster()
+  const node = leader(cluster)
+  const [gone, staying] = cluster.nodes.filter(other => other !== node)
+  gone!.kill()
+  reply(cluster.ask(node, change({ kind: 'removeMember', node: gone!.id, strict: false })))
+  const warningsAfter = (from: NodeId): number => {
+    node.put({ kind: 'peerRefused', node: from, reason: 'unknownMember' })
+    cluster.run(10)
+    return node.notes.filter(text => text.includes('as an unknown member')).length
+  }
+  t.equal(warningsAfter(gone!.id), 0)
+  t.equal(warningsAfter(staying!.id), 1)
 })

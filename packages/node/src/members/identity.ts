@@ -232,7 +232,8 @@ export function receiveRefused(turn: Turn, from: NodeId, reason: PeerRefusal, id
 export function receiveRefusal(turn: Turn, from: NodeId, reason: PeerRefusal): void {
   const sentence = REFUSAL_SENTENCES[reason]
   if (reason === 'unknownMember' || reason === 'otherCluster') {
-    note(turn, 'warn', sentence, { member: from.toString(16) })
+    // A removed member is dialled for as long as a shard counts it, and another server may have taken its address.
+    if (!turn.state.roster.removed.includes(from)) note(turn, 'warn', sentence, { member: from.toString(16) })
     return
   }
   fatal(turn, sentence)
