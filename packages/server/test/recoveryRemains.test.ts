@@ -26,7 +26,7 @@ import type { StoppedMember } from '#src/offline/stoppedMember.js'
 import type { StoredLog } from '#src/offline/storedLog.js'
 import { finishTransactions } from '#src/recovery/openTransactions.js'
 import { chooseParts, type Part } from '#src/recovery/parts.js'
-import { snapshotOf } from '#src/recovery/recover.js'
+import { expectedMembers, snapshotOf } from '#src/recovery/recover.js'
 import { readRemains } from '#src/recovery/remains.js'
 import { Replica } from '#src/recovery/replica.js'
 import type { RecoveryRecord } from '#src/snapshot/recoveryRecord.js'
@@ -211,4 +211,12 @@ t.test('a commit counts that only another shard of the transaction has heard of'
   const primary = parts[0]!.replica!
   t.equal(await finishTransactions(primary, parts, replicas), 0)
   t.equal(primary.shard.revision, 10)
+})
+
+t.test('a removed member is missed for as long as a shard counts on it', async t => {
+  const meta = createMetaState([], [{ group: LEFT, range: ALL_KEYS, epoch: 1, replicas: VOTERS.replicas }])
+  t.strictSame(expectedMembers(meta), [])
+  const former = [2n, 9n].map(id => ({ group: LEFT, node: nodeId(id) }))
+  meta.placement = { ...meta.placement, former }
+  t.strictSame(expectedMembers(meta), [2n], 'the other one never had a replica')
 })

@@ -1,5 +1,5 @@
 import type { NodeId, Revision } from '@kvorum/model'
-import type { MetaState } from '@kvorum/placement'
+import { mayCountFormer, type MetaState } from '@kvorum/placement'
 import { firstCause } from '../node/stateStore.js'
 import { withStoppedMembers, type StoppedMember } from '../offline/stoppedMember.js'
 import { contentOf } from '../past/transfers.js'
@@ -67,12 +67,23 @@ function expectOneCluster(members: readonly StoppedMember[]): void {
 const nameOf = ({ nodes }: MetaState, node: NodeId | bigint): string =>
   nodes.find(({ id }) => id === node)?.name || node.toString(16)
 
+/** The members, and the removed ones whose replicas a shard still counts on. */
+export function expectedMembers(meta: MetaState): NodeId[] {
+  const holders = new Set(meta.shards.shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)))
+  return [
+    ...new Set([
+      ...meta.nodes.map(({ id }) => id),
+      ...[...holders].filter(node => mayCountFormer(meta, node)),
+    ]),
+  ]
+}
+
 function describeCluster(
   members: readonly StoppedMember[],
   meta: MetaState,
 ): Pick<RecoveryRecord, 'time' | 'cluster' | 'survivors' | 'lostMembers'> {
   const left = members.map(({ log }) => log.log.identity.nodeId)
-  const lost = meta.nodes.map(({ id }) => id).filter(id => !left.includes(id))
+  const lost = expectedMembers(meta).filter(id => !left.includes(id))
   return {
     time: new Date().toISOString(),
     cluster: members[0]!.log.log.identity.clusterId.toString(16),
