@@ -2,6 +2,7 @@ import t from 'tap'
 import { codec, pb } from '@kvorum/protocol'
 import type { Io } from '#src/io.js'
 import { draw } from '#src/live/draw.js'
+import { memberRows } from '#src/live/memberRows.js'
 import type { MemberView, View } from '#src/live/view.js'
 import { run } from '#src/run.js'
 import { record } from './fakes.js'
@@ -176,4 +177,13 @@ t.test('the interval may be longer than one timer of Node', async t => {
   const io = { ...record().io, write, interruption: () => stop.signal }
   t.equal(await run(io, ['status', '--watch', '--interval=1000h']), 0)
   t.strictSame(warnings(), [], 'Node warns of a timer that it shortens to 1 ms')
+})
+
+t.test('with --replicas, the lag of a member is measured within the log that it reports', async t => {
+  const members = [...MEMBERS.slice(0, 2), member(4, { raftIndex: '900', raftAppliedIndex: '899' })]
+  const rows = memberRows(view({ members, shards: { ...shards(1), replicas: 3 } }))
+  t.strictSame(
+    rows.map(({ cells }) => cells[2]),
+    ['0', '42', '1'],
+  )
 })

@@ -130,3 +130,22 @@ t.test('status says whose Raft indexes come from another log', async t => {
   t.match(statusNotes(list, [10n, 13n])[0], /those of shard 1.*\(d\).*group 0/)
   t.notMatch(statusNotes(list, [10n, 11n]).join(), 'group 0')
 })
+
+t.test('status --watch shows the shards although the search for their leaders times out', async t => {
+  const { io, out } = record({ answers: DOWN })
+  const connect: Io['connect'] = async options => {
+    const connection = await io.connect(options)
+    const call: typeof connection.call = (name, request) =>
+      name === LIST && !('serializable' in request)
+        ? Promise.reject(new Error('timed out'))
+        : connection.call(name, request)
+    return { ...connection, call }
+  }
+  const stop = new AbortController()
+  const write: Io['write'] = output => {
+    io.write(output)
+    stop.abort()
+  }
+  await run({ ...io, connect, write, interruption: () => stop.signal }, ['status', '--watch'])
+  t.match(out(), '2 shards: 1 no majority, 1 steady')
+})

@@ -1,6 +1,7 @@
 import type { pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import { listShards } from '../commands/shardNames.js'
+import { placedShards } from '../commands/statusNotes.js'
 import { connectOptions, endpointsOf, type GlobalValues } from '../globals.js'
 import type { Io } from '../io.js'
 import type { MemberView, Status, View } from './view.js'
@@ -49,8 +50,12 @@ export class Observer {
     if (members.value !== null) this.#members = members.value.members
     // Only now it is known whom to ask.
     if (isNew && this.#members.length > 0) return this.look()
+    // The full list waits two seconds for a shard without a leader, which is when it is needed most.
+    const list =
+      shards.value ?? (members.value === null ? null : (await this.#ask(asked, placedShards)).value)
+    if (list !== null) return { members: viewsOf(this.#members, heard), shards: list, shardsProblem: '' }
     const shardsProblem = /unimplemented|unknown (service|method)/i.test(shards.reason) ? '' : shards.reason
-    return { members: viewsOf(this.#members, heard), shards: shards.value, shardsProblem }
+    return { members: viewsOf(this.#members, heard), shards: null, shardsProblem }
   }
 
   /** Whom to ask about the cluster: the other members stand in while all given ones are silent. */

@@ -17,9 +17,20 @@ const idOf = (status: Status): bigint => status.header?.member_id ?? 0n
 
 /** The worst first, then by name. */
 export function memberRows({ members, shards }: View): Row[] {
-  const newest = Math.max(0, ...members.map(({ status }) => status?.raftIndex ?? 0))
+  const statuses = members.flatMap(({ status }) => status ?? [])
+  // With --replicas, a member without the first shard reports the indexes of another log.
+  const logOf = (status: Status): string =>
+    (shards?.replicas ?? 0) > 0 && shards?.shards[0]?.replica_ids.includes(idOf(status)) === false
+      ? 'meta'
+      : 'first'
+  const newestFor = ({ status }: MemberView): number =>
+    status === null
+      ? 0
+      : Math.max(
+          ...statuses.filter(other => logOf(other) === logOf(status)).map(({ raftIndex }) => raftIndex),
+        )
   return members
-    .map(member => ({ name: member.name, row: rowOf(member, newest, shards) }))
+    .map(member => ({ name: member.name, row: rowOf(member, newestFor(member), shards) }))
     .toSorted((a, b) => RANKS[a.row.grade] - RANKS[b.row.grade] || a.name.localeCompare(b.name))
     .map(({ row }) => row)
 }
