@@ -47,8 +47,7 @@ export class SimulatedClock implements Clock {
     if (time > Number.MAX_SAFE_INTEGER) return () => undefined
     const due = this.#due.get(time) ?? this.#begin(time)
     const act = (): void => {
-      const result = callback()
-      if (result instanceof Promise) result.catch((error: unknown) => this.#fail(error))
+      Promise.resolve(callback()).catch((error: unknown) => this.#fail(error))
     }
     due.add(act)
     return () => due.delete(act)
