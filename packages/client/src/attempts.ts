@@ -15,6 +15,8 @@ export class Attempts {
   readonly #deadline: number
   readonly #isPatient: boolean
   #failures = 0
+  /** Failures that do not use up an attempt: during many changes of users or roles, one token after another is outdated. */
+  #outdatedTokens = 0
   #timeouts = 0
 
   constructor(settings: Settings, options: CarriedOptions) {
@@ -55,7 +57,9 @@ export class Attempts {
     const isAboutToken = error.cause instanceof TokenRefused
     const isAtOnce = (isAboutToken && !this.hasRenewedToken) || error.cause instanceof AskedLearner
     const pause = isAtOnce ? 0 : backoffMs(this.#retry, failures, clock.random())
-    if (failures >= this.#retry.attemptsMax || clock.now() + pause >= this.#deadline) throw error
+    if (isAboutToken && this.hasRenewedToken) this.#outdatedTokens++
+    const isLast = failures - this.#outdatedTokens >= this.#retry.attemptsMax
+    if (isLast || clock.now() + pause >= this.#deadline) throw error
     this.hasRenewedToken ||= isAboutToken
     logger.debug({ code: error.code, failures, pause }, 'call failed, trying again')
     if (pause > 0) await sleep(clock, pause, closing)

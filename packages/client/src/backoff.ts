@@ -1,6 +1,6 @@
 /** How failed attempts are retried: capped exponential back-off with full jitter. */
 export interface RetryPolicy {
-  /** Maximum number of attempts, including the first; 1 disables retries. A write in a session may get more. Default: 10. */
+  /** Maximum number of attempts, including the first; 1 disables retries. A write in a session, or a call whose token keeps being outdated, may get more. Default: 10. */
   readonly attemptsMax: number
   /** Upper bound of the delay before the first retry, in milliseconds. It doubles with each retry. Default: 50. */
   readonly initialMs: number

@@ -363,6 +363,21 @@ t.test('a call outlasts several changes of users, each of which outdates its tok
   t.equal(server.count(PUT), 4)
 })
 
+t.test('outdated tokens do not use up the attempts of a call', async t => {
+  const server = await FakeServer.start(t)
+  server.unary('etcdserverpb.Auth/Authenticate', () => ({ header, token: 'token' }))
+  server.unary(PUT, () =>
+    server.count(PUT) > 12
+      ? { header }
+      : { code: status.INVALID_ARGUMENT, details: ERRORS.authRevisionOld.text },
+  )
+  const db = await clientOf(t, [server], { auth: { username: 'root', password: 'secret' } })
+  await t.rejects(db.put('k', 'v', { retry: { attemptsMax: 1 } }), { message: /auth store is old/ })
+  t.equal(server.count(PUT), 1, 'unless retries are turned off')
+  await db.put('k', 'v', { retry: { attemptsMax: 3, maxMs: 1 } })
+  t.equal(server.count(PUT), 13)
+})
+
 t.test('a client that was let in without a token logs in when its certificate is not enough', async t => {
   const server = await FakeServer.start(t)
   let isOn = false
