@@ -144,7 +144,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     replacement: 'if (false)',
     profile: 'lateShifts',
     draw: 14,
-    seeds: [24],
+    seeds: [5],
     test: 'node/dist/test/secondCopy.test.js',
   },
   {
@@ -155,7 +155,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     replacement: 'Infinity : Infinity',
     profile: 'shiftChanges',
     draw: 14,
-    seeds: [99],
+    seeds: [628],
     test: 'node/dist/test/secondCopy.test.js',
   },
   {

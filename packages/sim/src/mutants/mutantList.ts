@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (raft.role !== 'leader' || raft.commit < raft.termStart)",
     replacement: "if (raft.role !== 'leader')",
     profile: 'elections',
-    seeds: [8],
+    seeds: [2],
     breaks: 'I56',
   },
   {
@@ -136,7 +136,7 @@ export const MUTANTS: readonly Mutant[] = [
       { file: 'node/dist/members/roster.js', text: '    leaveIfRemoved(turn);', replacement: '' },
     ],
     profile: 'members',
-    seeds: [23],
+    seeds: [44],
   },
   {
     id: 'M19',
@@ -164,7 +164,7 @@ export const MUTANTS: readonly Mutant[] = [
       'writes: [...next.writes].map(one => [...turn.state.overlay.late.values()].flatMap(late => late.rows()).find(row => Buffer.compare(row.key, one.key) === 0) ?? one),',
     profile: 'powerLoss',
     draw: 3,
-    seeds: [74],
+    seeds: [44],
     breaks: BY_ITSELF,
   },
   {
@@ -194,7 +194,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'state.graceUntil = now + heartbeatMs;',
     replacement: '',
     profile: 'stalls',
-    seeds: [2],
+    seeds: [1],
     breaks: 'I57',
   },
   {
@@ -204,7 +204,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'raft.uncommittedBytes + bytes > raft.options.uncommittedBytesMax',
     replacement: 'false',
     profile: 'overload',
-    seeds: [1],
+    seeds: [2],
     breaks: 'I58',
   },
   {
@@ -357,7 +357,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'cursor.older = CURRENT_ONLY;',
     profile: 'longWalks',
     draw: 16,
-    seeds: [41],
+    seeds: [9],
     breaks: 'I5',
   },
   {
@@ -379,7 +379,7 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'failovers',
     draw: 17,
     virtualSeconds: 16,
-    seeds: [1],
+    seeds: [2],
     breaks: 'I70',
   },
   {
@@ -390,7 +390,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'slowSnapshots',
     draw: 18,
-    seeds: [13],
+    seeds: [2],
   },
   {
     id: 'M120',
@@ -401,7 +401,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'rollingRestarts',
     draw: 18,
-    seeds: [23],
+    seeds: [2],
     test: 'node/dist/test/ways.test.js',
     breaks: 'I63',
   },
@@ -413,7 +413,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'rollingRestarts',
     draw: 18,
-    seeds: [1],
+    seeds: [2],
     breaks: 'I63',
   },
 ]

@@ -50,7 +50,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'rowsOf(right);',
     profile: 'shards',
     draw: 7,
-    seeds: [1],
+    seeds: [4],
     breaks: 'I5',
   },
   {
@@ -185,7 +185,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'deposed',
     draw: 13,
-    seeds: [10],
+    seeds: [12],
     test: 'placement/dist/test/revisionLeader.test.js',
     breaks: 'I28',
   },
@@ -307,7 +307,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [12],
+    seeds: [3],
     test: 'machine/dist/test/sharedHistory.test.js',
     breaks: 'I62',
   },
@@ -318,7 +318,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     text: ' && row.key[0] !== TABLES.past)',
     replacement: ')',
     profile: 'shards',
-    seeds: [7],
+    seeds: [5],
   },
   {
     id: 'M81',
@@ -439,7 +439,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'crowds',
     draw: 13,
-    seeds: [8],
+    seeds: [1],
     breaks: 'I27',
   },
   {
@@ -450,7 +450,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'bytes >= counted ?',
     profile: 'shardQuota',
     draw: 13,
-    seeds: [64],
+    seeds: [87],
     breaks: 'I64',
   },
   {
