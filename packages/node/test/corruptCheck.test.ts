@@ -397,6 +397,34 @@ t.test('at the start: where nobody can be compared any more the leader serves, a
   t.ok(cluster.ask(first, put('k', 'v')).ok)
 })
 
+t.test('at the start: a leader waits once for a silent member, not once for each shard', async t => {
+  for (const isHeard of [false, true]) {
+    const cluster = new MiniCluster({
+      ranges: rangesBetween([utf8('m')]),
+      limits: { snapshotEntries: 20, catchUpEntries: 5, flushAfterMs: 5 },
+      maintenance: { corruptCheck: { ...NO_MAINTENANCE.corruptCheck, atStart: true } },
+    })
+    const [first, late, third] = cluster.nodes as [MiniNode, MiniNode, MiniNode]
+    const right = first.state.groups.get(groupId(2))!
+    for (const key of ['a', 'z']) reply(cluster.ask(first, put(key, 'v')))
+    late.up = false
+    cluster.run(1_000)
+    for (let i = 0; i < 200; i++) reply(cluster.ask(first, put(i % 2 === 0 ? 'a' : 'z', `${i}`)))
+    cluster.run(100)
+    third.kill()
+    forget(first)
+    cluster.isLost = parcel => parcel.kind === 'raft' && parcel.group === right.id
+    late.up = true
+    cluster.until(() => shardOf(first).checking.trusted, 20_000)
+
+    if (isHeard) first.put({ kind: 'parcels', from: third.id, parcels: [{ kind: 'slow' }] })
+    Object.assign(right.checking, createChecking(first.state.options.maintenance))
+    cluster.isLost = () => false
+    cluster.run(5_000)
+    t.equal(right.checking.trusted, !isHeard, isHeard ? 'unless it was heard again' : 'no second wait')
+  }
+})
+
 t.test('at the start: two leaders that take turns do not wait for a dead member for ever', async t => {
   const corruptCheck = { ...NO_MAINTENANCE.corruptCheck, atStart: true }
   const cluster = new MiniCluster({ nodes: 4, maintenance: { corruptCheck } })

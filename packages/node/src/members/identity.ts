@@ -61,6 +61,8 @@ export interface Peer {
   slowUntil: Millis
   /** When its last message arrived. */
   heardAt: Millis
+  /** When the data check at the start last gave up waiting for it. */
+  givenUpAt: Millis
   /** Requests that it sent on to this node. */
   readonly taken: TakenRequests
 }
@@ -91,6 +93,7 @@ export const createPeer = (node: NodeId, urls: readonly string[], record: PeerRe
   kept: FIRST_LEVEL,
   slowUntil: -Infinity,
   heardAt: -Infinity,
+  givenUpAt: -Infinity,
   taken: createTakenRequests(),
 })
 

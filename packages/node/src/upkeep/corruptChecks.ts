@@ -1,4 +1,4 @@
-import { LIMITS, type Millis } from '@kvorum/model'
+import { LIMITS, type Millis, type NodeId } from '@kvorum/model'
 import { leads } from '../state/membership.js'
 import { fatal, note, type Group, type Turn } from '../state/state.js'
 import { beginComparison, isAnswered, verdictOf } from './comparison.js'
@@ -87,11 +87,12 @@ function isOnlySource(turn: Turn, group: Group, { differing, unknown }: HashVerd
   if (raft?.role !== 'leader' || differing.length > 0) return false
   const mayStillTell = raft.config.replicas.some(({ id, node }) => {
     const progress = unknown.includes(node) ? raft.progress.get(id) : undefined
-    if (progress === undefined || progress.wantsSnapshot) return false
+    if (progress === undefined || progress.wantsSnapshot || isGivenUp(turn, node)) return false
     const since = group.checking.silentSince.get(id) ?? turn.now
     return !isQuiet(turn, progress.heardAt) || turn.now - since < SILENT_MS
   })
   if (mayStillTell) return false
+  for (const node of unknown) giveUpIfSilent(turn, node)
   trust(turn, group)
   note(
     turn,
@@ -103,6 +104,18 @@ function isOnlySource(turn: Turn, group: Group, { differing, unknown }: HashVerd
     },
   )
   return true
+}
+
+/** A member that missed splits gets its shards one after the other. The wait for a lost member must not begin anew with each. */
+function giveUpIfSilent({ state, now }: Turn, node: NodeId): void {
+  const peer = state.peers.get(node)
+  if (peer !== undefined && now - peer.heardAt >= SILENT_MS) peer.givenUpAt = now
+}
+
+/** Until it is heard again. */
+function isGivenUp({ state }: Turn, node: NodeId): boolean {
+  const peer = state.peers.get(node)
+  return peer !== undefined && peer.givenUpAt > peer.heardAt
 }
 
 /** Who does not answer is left out, and asked again. It may have much to read: then it gets the time for that. */

@@ -39,10 +39,8 @@ export function demandProgress(
 ): void {
   const { cluster: timing, faults, upkeep } = cluster.plan.swarm
   const elections = 10 * timing.electionTimeoutMs * MILLISECOND + 2 * SECOND
-  // A member that missed a split learns of the new shard from a snapshot. Only then can that shard elect a leader, which waits too.
-  const waits = isSplit(timing) ? 2 : 1
-  const checks = upkeep?.checkAtStart === true ? waits * LOST_SOURCE : 0
   // A sync that began while disks were slow ends in its own time, and the votes of too many may wait for one.
+  const checks = upkeep?.checkAtStart === true ? LOST_SOURCE : 0
   demand(cluster, 'a leader in every group', elections + faults.disk.slowSyncMax + checks, () =>
     cluster.observer.truths.all.every(({ group }) => leads(cluster, group)),
   )
