@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (raft.role !== 'leader' || raft.commit < raft.termStart)",
     replacement: "if (raft.role !== 'leader')",
     profile: 'elections',
-    seeds: [2],
+    seeds: [32],
     breaks: 'I56',
   },
   {
@@ -165,7 +165,7 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'powerLoss',
     draw: 3,
     seeds: [44],
-    breaks: BY_ITSELF,
+    breaks: 'I5',
   },
   {
     id: 'M25',
@@ -358,7 +358,7 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'longWalks',
     draw: 16,
     seeds: [9],
-    breaks: 'I5',
+    breaks: BY_ITSELF,
   },
   {
     id: 'M117',

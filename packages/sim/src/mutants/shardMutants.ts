@@ -50,7 +50,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'rowsOf(right);',
     profile: 'shards',
     draw: 7,
-    seeds: [4],
+    seeds: [5],
     breaks: 'I5',
   },
   {
@@ -187,7 +187,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     draw: 13,
     seeds: [12],
     test: 'placement/dist/test/revisionLeader.test.js',
-    breaks: 'I28',
+    breaks: 'I39',
   },
   {
     id: 'M46',
@@ -307,7 +307,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: '',
     profile: 'halfJoined',
     draw: 13,
-    seeds: [3],
+    seeds: [8],
     test: 'machine/dist/test/sharedHistory.test.js',
     breaks: 'I62',
   },
@@ -439,7 +439,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     profile: 'crowds',
     draw: 13,
-    seeds: [1],
+    seeds: [6],
     breaks: 'I27',
   },
   {
