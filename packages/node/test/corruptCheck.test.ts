@@ -425,6 +425,18 @@ t.test('at the start: a leader waits once for a silent member, not once for each
   }
 })
 
+t.test('at the start: a leader does not give up on a member that it has not waited for', async t => {
+  const { cluster, first, third } = uncheckedAlone(t)
+  const { raft, checking } = shardOf(first)
+  const peer = first.state.peers.get(third.id)!
+  cluster.run(10)
+  // As after a start, with a shard that has no reason to wait for this member.
+  peer.heardAt = -Infinity
+  raft!.progress.get(raft!.config.replicas.find(({ node }) => node === third.id)!.id)!.wantsSnapshot = true
+  cluster.until(() => checking.trusted, 5_000)
+  t.equal(peer.givenUpAt, -Infinity, 'its other shards still wait')
+})
+
 t.test('at the start: two leaders that take turns do not wait for a dead member for ever', async t => {
   const corruptCheck = { ...NO_MAINTENANCE.corruptCheck, atStart: true }
   const cluster = new MiniCluster({ nodes: 4, maintenance: { corruptCheck } })

@@ -92,7 +92,7 @@ function isOnlySource(turn: Turn, group: Group, { differing, unknown }: HashVerd
     return !isQuiet(turn, progress.heardAt) || turn.now - since < SILENT_MS
   })
   if (mayStillTell) return false
-  for (const node of unknown) giveUpIfSilent(turn, node)
+  giveUpOnSilent(turn, group)
   trust(turn, group)
   note(
     turn,
@@ -107,9 +107,12 @@ function isOnlySource(turn: Turn, group: Group, { differing, unknown }: HashVerd
 }
 
 /** A member that missed splits gets its shards one after the other. The wait for a lost member must not begin anew with each. */
-function giveUpIfSilent({ state, now }: Turn, node: NodeId): void {
-  const peer = state.peers.get(node)
-  if (peer !== undefined && now - peer.heardAt >= SILENT_MS) peer.givenUpAt = now
+function giveUpOnSilent({ state, now }: Turn, { raft, checking }: Group): void {
+  for (const { id, node } of raft!.config.replicas) {
+    const peer = state.peers.get(node)
+    const since = checking.silentSince.get(id) ?? now
+    if (peer !== undefined && now - Math.max(since, peer.heardAt) >= SILENT_MS) peer.givenUpAt = now
+  }
 }
 
 /** Until it is heard again. */
