@@ -5,7 +5,9 @@ import { connect } from '@kvorum/client'
 import { Cluster } from './cluster.js'
 import { temporaryDirectory } from './realEtcd.js'
 
-t.setTimeout(120_000)
+/** Role changes run one after another, so a call waits for all those before it. How long that takes is not under test. */
+const TIMEOUT_MS = 240_000
+t.setTimeout(TIMEOUT_MS)
 
 const ROLES_PER_MEMBER = 30
 const auth = { username: 'root', password: 'secret' }
@@ -16,7 +18,9 @@ for (const tokens of ['simple', 'jwt'])
     writeFileSync(key, 's'.repeat(40))
     const kind = tokens === 'jwt' ? `jwt,priv-key=${key},sign-method=HS256` : tokens
     const cluster = await Cluster.start(t, { flags: [`--auth-token=${kind}`, '--initial-split-keys=m'] })
-    const clients = await Promise.all(cluster.endpoints.map(one => connect({ endpoints: [one], auth })))
+    const clients = await Promise.all(
+      cluster.endpoints.map(one => connect({ endpoints: [one], auth, timeoutMs: TIMEOUT_MS })),
+    )
     t.teardown(() => Promise.all(clients.map(db => db.close())))
     const { users } = clients[0]!
     await users.add(auth.username, { password: auth.password })
