@@ -26,14 +26,14 @@ import { placeToRead, placeToWrite, SPREAD_FLAGS } from '../backup/places.js'
 import { defineClientCommand, defineCommand, type Command } from '../command.js'
 import { KEY_FLAG } from '../encryptionKey.js'
 import { DONE, FAILED } from '../exitStatus.js'
-import { choice, optionalCount, text, toggle, type Flag } from '../flag.js'
+import { choice, optionalCount, toggle, type Flag } from '../flag.js'
 import { formatBytes } from '../format/bytes.js'
 import type { Io } from '../io.js'
 import { loadServer } from '../loadServer.js'
 import { accepted, rejected } from '../parsed.js'
 import { isRelative, moment, type Moment } from '../past/moment.js'
 import { startProgress } from '../progress.js'
-import { RESTORE_SETTINGS, restoreWith, settingsIn } from './snapshot.js'
+import { RESTORE_SETTINGS, restoreWith, settingsIn, SPLIT_KEYS_FLAG, splitKeysIn } from './snapshot.js'
 
 /** Directories: at least one, and as many as shares. */
 const DIRECTORIES = { least: 1, most: 64 }
@@ -226,7 +226,7 @@ const BUMP = 1_000_000_000
 const RESTORE_FLAGS = {
   at: moment('The revision or the time to go back to. Default: the newest in the backup.'),
   ...RESTORE_SETTINGS,
-  'split-keys': text('key,...', 'Where the new cluster splits its data into shards, once it has started.'),
+  ...SPLIT_KEYS_FLAG,
   'bump-revision': optionalCount('count', 'Number to add to the restored revision. Default: one billion.', {
     least: 1,
     most: 2 ** 52,
@@ -269,7 +269,7 @@ const restore = defineCommand<typeof RESTORE_FLAGS, Restoring>({
       paths: rest,
       at,
       settings: settingsIn(flags, given),
-      splitKeys: flags['split-keys'].split(',').filter(key => key !== ''),
+      splitKeys: splitKeysIn(flags),
       bump: flags['keep-revisions'] ? 0 : flags['bump-revision'],
     })
   },

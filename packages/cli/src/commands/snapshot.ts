@@ -156,8 +156,16 @@ export const RESTORE_SETTINGS = {
   ),
 } as const
 
+export const SPLIT_KEYS_FLAG = {
+  'split-keys': text('key,...', 'Keys at which the new cluster is split into shards once it has started.'),
+} as const
+
+export const splitKeysIn = (flags: FlagValues<typeof SPLIT_KEYS_FLAG>): readonly string[] =>
+  flags['split-keys'].split(',').filter(key => key !== '')
+
 const RESTORE_FLAGS = {
   ...RESTORE_SETTINGS,
+  ...SPLIT_KEYS_FLAG,
   'wal-dir': text('path', 'For the data directory of an etcd that ran with --wal-dir: the same directory.'),
   'committed-only': toggle(
     'For the data directory of an etcd: omit log entries that it did not know to be committed.',
@@ -182,6 +190,7 @@ interface RestorePlan {
   readonly committedOnly: boolean
   /** As the server takes them. */
   readonly settings: readonly string[]
+  readonly splitKeys: readonly string[]
   readonly skipHashCheck: boolean
   readonly bumpRevision: number
 }
@@ -202,8 +211,7 @@ const restore = defineCommand<typeof RESTORE_FLAGS, RestorePlan>({
     'Creates the data directory for one member of a new cluster, from a snapshot or from the data directory of an etcd.',
   details:
     'Run it for every member, with the same file or copies of the same directory, before you start any of them.\n' +
-    'The new cluster starts with one shard. Split it later, by hand or automatically (--shard-split-size of the\n' +
-    'server).\n' +
+    'The new cluster has one shard, unless you pass --split-keys.\n' +
     '\n' +
     'Stop an etcd first; its directory is only read. Its log is applied to its database, including the last entries,\n' +
     'which may be acknowledged writes although this member did not know them to be committed.',
@@ -219,6 +227,7 @@ const restore = defineCommand<typeof RESTORE_FLAGS, RestorePlan>({
       logFolder: flags['wal-dir'],
       committedOnly: flags['committed-only'],
       settings: settingsIn(flags, given),
+      splitKeys: splitKeysIn(flags),
       skipHashCheck: flags['skip-hash-check'],
       bumpRevision: bump ?? 0,
     })

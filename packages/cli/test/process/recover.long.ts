@@ -34,10 +34,10 @@ interface Restored {
   readonly revision: number
 }
 
-async function restored(t: Test, file: string): Promise<Restored> {
+async function restored(t: Test, file: string, ...flags: string[]): Promise<Restored> {
   const cluster = await Cluster.create(t, { nodes: 1 })
   const node = cluster.nodes[0]!
-  await succeeds(t, kvorum('snapshot', 'restore', file, ...restoreSettings(node)), 'restore')
+  await succeeds(t, kvorum('snapshot', 'restore', file, ...restoreSettings(node), ...flags), 'restore')
   node.start()
   await node.healthy()
   const { entries, revision } = await (await clientOf(t, cluster.endpoints)).range({ all: true })
@@ -90,7 +90,11 @@ t.test('members that were killed under transactions over several shards', async 
     const plan = await recover(t, behind, current, '--out', file)
     t.same(plan.lostMembers, ['n3'])
     t.match(plan.shards, [{ kind: 'complete', member: 'n2' }, { kind: 'complete' }, { member: 'n2' }])
-    const { values, revision, node } = await restored(t, file)
+    const { values, revision, node } = await restored(t, file, '--split-keys=g,t')
+    await holds('three shards again', async () => {
+      const { stdout } = await kvorum('shard', 'list', `--endpoints=${node.plan.clientUrl}`)
+      return stdout.trim().split('\n').length === 3
+    })
     for (const [writer, count] of acknowledged) {
       t.ok(Number(values.get(`a${writer}`)) >= count, 'nothing acknowledged is lost')
       t.equal(values.get(`z${writer}`), values.get(`a${writer}`), 'no transaction is torn')
