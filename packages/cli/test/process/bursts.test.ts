@@ -4,8 +4,6 @@ import { Cluster } from './cluster.js'
 
 /** More large reads and writes at once than a member's budgets hold, and than one connection may queue. */
 
-t.setTimeout(600_000)
-
 const VALUE = Buffer.alloc(1_000_000, 'v')
 const PATIENT = { timeoutMs: 120_000, attemptTimeoutMs: 120_000, retry: { attemptsMax: 1 } }
 const ROOT = { username: 'root', password: 'secret' }
