@@ -211,7 +211,7 @@ const restore = defineCommand<typeof RESTORE_FLAGS, RestorePlan>({
     'Creates the data directory for one member of a new cluster, from a snapshot or from the data directory of an etcd.',
   details:
     'Run it for every member, with the same file or copies of the same directory, before you start any of them.\n' +
-    'The new cluster has one shard, unless you pass --split-keys.\n' +
+    'The new cluster starts with one shard, unless you pass --split-keys.\n' +
     '\n' +
     'Stop an etcd first; its directory is only read. Its log is applied to its database, including the last entries,\n' +
     'which may be acknowledged writes although this member did not know them to be committed.',
