@@ -15,6 +15,7 @@
  * | 9     | transactions share the locks of keys that they only read                                                  |
  * | 10    | shards borrow leases from their home                                                                      |
  * | 11    | a shard tells the members that watch it from elsewhere which revisions it wrote                           |
+ * | 12    | a follower's request can stand in for a round of heartbeats that proves the leadership                    |
  *
  * A message that only one peer reads may be of any level that this peer has said (`Peer.level`). Whatever is kept, or
  * goes on to others, has to wait until all members know it (node/src/members/levels.ts). So every kind has its level beside its
@@ -24,7 +25,7 @@ export type Level = number
 
 export const FIRST_LEVEL: Level = 1
 /** Of this release. */
-export const LEVEL: Level = 11
+export const LEVEL: Level = 12
 /** Of a release that there is not yet; in tests, members that have it stand for one. */
 export const NEXT_LEVEL: Level = LEVEL + 1
 

@@ -1,4 +1,4 @@
-import type { ClusterId, GroupId, Incarnation, Index, NodeId } from './ids.js'
+import type { ClusterId, GroupId, Incarnation, Index, NodeId, ReplicaId, Term } from './ids.js'
 import type { ClientRequest, ClientResult } from './request.js'
 import type { SnapshotMeta } from './entry.js'
 import type { Level } from './level.js'
@@ -12,6 +12,12 @@ export interface BootIdentity {
   readonly boot: number
   /** Random per start: two copies of one directory have the same count and different nonces. */
   readonly nonce: bigint
+}
+
+/** A follower's statement that it knew no later term than this when it sent a request. */
+export interface Witness {
+  readonly replica: ReplicaId
+  readonly term: Term
 }
 
 /**
@@ -80,6 +86,8 @@ export type PlainMessage<RaftMessage> =
       readonly id: number
       readonly group: GroupId
       readonly request: ClientRequest
+      /** From level 12 on. An older release ignores it, and drops it when it relays the message. */
+      readonly witness?: Witness
     }
   | { readonly kind: 'reply'; readonly id: number; readonly result: ClientResult }
   /** Ask for chunk number `chunk` (from 0) of a stream; `stream` 0 opens one. `pull` names the attempt. */

@@ -272,7 +272,7 @@ function takeParcel(it: Turn, from: NodeId, parcel: Parcel): void {
       receiveLoads(it, from, parcel.loads)
       return
     case 'request':
-      receiveForwarded(it, from, parcel.id, parcel.group, parcel.request)
+      receiveForwarded(it, from, parcel)
       return
     case 'reply':
       receiveReply(it, from, parcel.id, parcel.result)

@@ -7,6 +7,7 @@ import {
   LIMITS,
   MalformedError,
   nodeId,
+  replicaId,
   unreachable,
   type BootIdentity,
   type PeerRefusal,
@@ -14,6 +15,7 @@ import {
   type Roster,
   type ShardLoad,
   type SnapshotMeta,
+  type Witness,
 } from '@kvorum/model'
 import { isPeerRefusal } from './errorNames.js'
 import { heartbeatsFromBytes, heartbeatsToBytes } from './heartbeatWire.js'
@@ -124,7 +126,7 @@ function parcelToWire(parcel: Parcel): Wire {
     case 'loads':
       return [kind, parcel.loads.map(loadToWire)]
     case 'request':
-      return [kind, parcel.id, parcel.group, requestToWire(parcel.request)]
+      return [kind, parcel.id, parcel.group, requestToWire(parcel.request), ...witnessToWire(parcel.witness)]
     case 'reply':
       return [kind, parcel.id, resultToWire(parcel.result)]
     case 'snapshotPull':
@@ -200,12 +202,7 @@ function parcelFromWire(wire: Wire): Parcel | ReplyPiece {
     case KINDS.loads:
       return { kind: 'loads', loads: loadsFromWire(wire[1]) }
     case KINDS.request:
-      return {
-        kind: 'request',
-        id: number(wire[1]),
-        group: groupId(number(wire[2])),
-        request: requestFromWire(list(wire[3])),
-      }
+      return forwardedFromWire(wire)
     case KINDS.reply:
       return { kind: 'reply', id: number(wire[1]), result: resultFromWire(list(wire[2])) }
     case KINDS.snapshotPull:
@@ -235,6 +232,18 @@ function parcelFromWire(wire: Wire): Parcel | ReplyPiece {
     default:
       throw new MalformedError(`unknown message kind ${String(wire[0])}`)
   }
+}
+
+const witnessToWire = (witness: Witness | undefined): Wire =>
+  witness === undefined ? [] : [witness.replica, witness.term]
+
+function forwardedFromWire(wire: Wire): Parcel {
+  const id = number(wire[1])
+  const group = groupId(number(wire[2]))
+  const request = requestFromWire(list(wire[3]))
+  if (wire[4] === undefined) return { kind: 'request', id, group, request }
+  const witness = { replica: replicaId(number(wire[4])), term: number(wire[5]) }
+  return { kind: 'request', id, group, request, witness }
 }
 
 const wayToWire = (way: Way): Wire =>

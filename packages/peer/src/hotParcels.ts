@@ -84,7 +84,8 @@ function writeEntries(out: PlainWriter, { prevTerm, commit, entries }: Append): 
   }
 }
 
-function writeRequest(out: PlainWriter, { id, group, request }: Request): boolean {
+function writeRequest(out: PlainWriter, { id, group, request, witness }: Request): boolean {
+  if (witness !== undefined) return false
   if ((request.kind !== 'write' && request.kind !== 'transaction') || request.authority !== undefined)
     return false
   out.list(4)

@@ -378,12 +378,16 @@ const PLAIN: {
       removed: fc.array(node, { maxLength: 3 }),
     }),
   }),
-  request: fc.record({
-    kind: kind('request'),
-    id: position,
-    group,
-    request: fc.oneof(...Object.values<Arbitrary<ClientRequest>>(REQUESTS)),
-  }),
+  request: fc.record(
+    {
+      kind: kind('request'),
+      id: position,
+      group,
+      request: fc.oneof(...Object.values<Arbitrary<ClientRequest>>(REQUESTS)),
+      witness: fc.record({ replica, term: position }),
+    },
+    { requiredKeys: ['kind', 'id', 'group', 'request'] },
+  ),
   reply: fc.record({ kind: kind('reply'), id: position, result }),
   snapshotPull: fc.record({
     kind: kind('snapshotPull'),

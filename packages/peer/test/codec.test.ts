@@ -116,7 +116,7 @@ t.test('what is read without the library means the same with it', async t => {
     }
     return true
   })
-  fc.assert(property, { seed: 3, numRuns: 3_000 })
+  fc.assert(property, { seed: 3, numRuns: 4_000 })
   t.ok(hots > 200, `${hots} of them`)
 })
 

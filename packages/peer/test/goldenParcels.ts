@@ -323,4 +323,13 @@ export const GOLDEN_PARCELS: Record<string, readonly Parcel[]> = {
       message: { kind: 'snapshotPull', group: groupId(1), pull: 2, stream: 3, chunk: 4 },
     },
   ],
+  witnessed: [
+    {
+      kind: 'request',
+      id: 1,
+      group: groupId(0),
+      request: { kind: 'oracle', ask: { kind: 'current' } },
+      witness: { replica: replicaId(2), term: 300 },
+    },
+  ],
 }

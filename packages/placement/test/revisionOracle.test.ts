@@ -17,7 +17,13 @@ const current = (from: string): OracleRequest<string> => ({ kind: 'current', fro
 const oracleAt = (term: number, ceiling: number): Oracle<string> =>
   openOracle(electOracle<string>(term, ceiling, 3))
 const proven = (oracle: Oracle<string>, ...requests: readonly OracleRequest<string>[]): Oracle<string> =>
-  oracleRoundSucceeds(oracleRoundStarts(requests.reduce(oracleAsked, oracle), 7), 7)
+  oracleRoundSucceeds(
+    oracleRoundStarts(
+      requests.reduce((before, request) => oracleAsked(before, request), oracle),
+      7,
+    ),
+    7,
+  )
 
 t.test(
   'it hands out what lies below the ceiling, each number once, in the order of the questions',

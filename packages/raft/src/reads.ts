@@ -1,4 +1,4 @@
-import type { Index, Millis, ReplicaId } from '@kvorum/model'
+import type { Index, Millis, ReplicaId, Witness } from '@kvorum/model'
 import { hurryNews } from './news.js'
 import { send } from './outbox.js'
 import { committedIndex, hasQuorum } from './quorum.js'
@@ -128,6 +128,14 @@ export function onReadIndex(raft: Raft, message: Extract<Message, { kind: 'readI
 /** Whether the leader and that follower can confirm by themselves what is committed. */
 const isQuorumWith = (raft: Raft, other: ReplicaId): boolean =>
   raft.commit >= raft.termStart && hasQuorum(raft.config, { has: id => id === raft.id || id === other })
+
+/** What a follower adds to a request of its own to the leader, for `provesLeadership`. Null: this replica has no say. */
+export const witnessOf = (raft: Raft): Witness | null =>
+  raft.role === 'follower' && raft.leader !== 0 && raft.mayVote ? { replica: raft.id, term: raft.term } : null
+
+/** Whether no later leader can have been elected before the witness sent its request, which then needs no round. */
+export const provesLeadership = (raft: Raft, { replica, term }: Witness): boolean =>
+  raft.role === 'leader' && term === raft.term && isQuorumWith(raft, replica)
 
 function tellIndex(raft: Raft, to: ReplicaId, context: number, index: Index): void {
   send(raft, to, { kind: 'readIndexReply', context, index })

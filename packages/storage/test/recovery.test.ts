@@ -325,7 +325,7 @@ t.test('laterLevel: only who knows what is in use opens the directory', async t 
   t.match(recovered, {
     kind: 'refused',
     reason:
-      /Nothing was changed: run the release that ran here last, or a later one \(level 12; .* up to 11\)/,
+      /Nothing was changed: run the release that ran here last, or a later one \(level 13; .* up to 12\)/,
   })
   const later = { ...OPTIONS, knows: LEVEL + 1 }
   t.match(recoverDisk(disk, later), { kind: 'recovered', level: LEVEL + 1 }, 'the mark never goes down')

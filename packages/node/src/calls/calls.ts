@@ -23,6 +23,7 @@ import {
   type StageTimes,
   type StoreHash,
   type Term,
+  type Witness,
 } from '@kvorum/model'
 import { hurryNews } from '@kvorum/raft'
 import { keepTerm, noteTold, withLatestHeader } from '../state/headers.js'
@@ -68,7 +69,7 @@ export interface Call extends Timed {
 
 export type Origin =
   | { readonly kind: 'client'; readonly id: RequestId; readonly deferrable: boolean }
-  | { readonly kind: 'peer'; readonly node: NodeId; readonly id: number }
+  | { readonly kind: 'peer'; readonly node: NodeId; readonly id: number; readonly witness: Witness | null }
   /** The node itself (expired leases, announcements): nobody waits for the answer. */
   | { readonly kind: 'self' }
   /** A group's leader wants to know that it knows the members; see membershipDuty.ts. */

@@ -2,6 +2,7 @@ import type { GroupId, NodeId } from '@kvorum/model'
 import { sendTo, type Group, type NodeState, type Turn } from '../state/state.js'
 import { failCall, type Call } from './calls.js'
 import { awaitLeader } from './stages.js'
+import { witnessFor } from './witnesses.js'
 
 /**
  * Whether a question sent there now is heard, and its answer here. What is sent to a member before it has written
@@ -22,7 +23,10 @@ export function forwardCall(turn: Turn, call: Call, group: GroupId, node: NodeId
   calls.forwarded.set(id, { call, to: node })
   call.forward = id
   counters.forwarded++
-  sendTo(turn, node, { kind: 'request', id, group, request: call.request })
+  const { request } = call
+  const witness = witnessFor(turn.state, call, group, node)
+  if (witness === null) sendTo(turn, node, { kind: 'request', id, group, request })
+  else sendTo(turn, node, { kind: 'request', id, group, request, witness })
 }
 
 /** Nothing came of sending it on: it waits for another node, unless only that one would do. */

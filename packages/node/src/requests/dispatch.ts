@@ -56,7 +56,7 @@ import {
   levelInUse,
 } from '../state/membership.js'
 import type { Group, Turn } from '../state/state.js'
-import type { Input } from '../state/types.js'
+import type { Input, Parcel } from '../state/types.js'
 import { isLeftOut } from '../store/diskRoom.js'
 import { coordinate } from '../transactions/coordinate.js'
 import { askHome, mustAskHome } from '../transactions/homeAnswers.js'
@@ -115,16 +115,14 @@ function routeClientCall(turn: Turn, call: Call): void {
 export function receiveForwarded(
   turn: Turn,
   from: NodeId,
-  id: number,
-  groupId: GroupId,
-  request: ClientRequest,
+  { id, group: groupId, request, witness }: Extract<Parcel, { kind: 'request' }>,
 ): void {
   const peer = turn.state.peers.get(from)
   if (peer === undefined || !takeRequest(peer.taken, id)) return
   const anyNode = request.kind === 'hashKv' || (request.kind === 'read' && request.at !== undefined)
   const timeoutMs = anyNode ? LIMITS.hashMsMax : forwardedTimeoutMs(request)
   const due = turn.now + turn.state.options.electionTimeoutMs * 2 + timeoutMs
-  const call = openCall(turn, { kind: 'peer', node: from, id }, request, due)
+  const call = openCall(turn, { kind: 'peer', node: from, id, witness: witness ?? null }, request, due)
   if (call === null) return
   const group = turn.state.groups.get(groupId)
   if (group === undefined || !(leads(group) || anyNode)) failCall(turn, call, 'notLeader')

@@ -38,6 +38,7 @@ import {
 import { answerCall, finishCall, type Call } from '../calls/calls.js'
 import { hasKeysOf, routeOf } from '../calls/routing.js'
 import { awaitLeader } from '../calls/stages.js'
+import { isWitnessed } from '../calls/witnesses.js'
 import { oracleTerm } from '../state/headers.js'
 import { leads } from '../state/membership.js'
 import { takeId, type Group, type Turn } from '../state/state.js'
@@ -283,7 +284,11 @@ export function queueResolve(
   }
   const id = takeId(turn.state)
   group.stamping.resolves.set(id, call)
-  group.revisions = askResolve(group.revisions, { id, revision, ranges, patient: true })
+  group.revisions = askResolve(
+    group.revisions,
+    { id, revision, ranges, patient: true },
+    isWitnessed(group, call),
+  )
   turn.touched.add(group)
 }
 

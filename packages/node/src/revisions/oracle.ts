@@ -12,6 +12,7 @@ import {
 import { propose } from '@kvorum/raft'
 import { answerCall, type Call } from '../calls/calls.js'
 import { awaitLeader } from '../calls/stages.js'
+import { isWitnessed } from '../calls/witnesses.js'
 import { noteOracleTerm } from '../state/headers.js'
 import type { Group, Turn } from '../state/state.js'
 
@@ -39,7 +40,7 @@ export function queueForOracle(turn: Turn, group: Group, call: Call, ask: Oracle
     awaitLeader(turn, group, call)
     return
   }
-  group.oracle = oracleAsked(group.oracle, { from: call, ...ask })
+  group.oracle = oracleAsked(group.oracle, { from: call, ...ask }, isWitnessed(group, call))
   turn.touched.add(group)
 }
 

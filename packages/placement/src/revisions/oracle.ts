@@ -1,5 +1,5 @@
 import { assert, type Revision, type Term } from '@kvorum/model'
-import { isProven, roundStarts, roundSucceeds, WANTED, type Proof } from './proof.js'
+import { firstProof, isProven, roundStarts, roundSucceeds, type Proof } from './proof.js'
 
 /**
  * The revision oracle: the leader of the meta group, which gives every effective write of every shard its place in
@@ -75,9 +75,13 @@ export const openOracle = <From>(oracle: Oracle<From>): Oracle<From> => ({
   handedOut: oracle.ceiling,
 })
 
-export const oracleAsked = <From>(oracle: Oracle<From>, request: OracleRequest<From>): Oracle<From> => ({
+export const oracleAsked = <From>(
+  oracle: Oracle<From>,
+  request: OracleRequest<From>,
+  isWitnessed: boolean = false,
+): Oracle<From> => ({
   ...oracle,
-  waiting: [...oracle.waiting, { request, proof: WANTED }],
+  waiting: [...oracle.waiting, { request, proof: firstProof(isWitnessed) }],
 })
 
 export const oracleRoundStarts = <From>(oracle: Oracle<From>, round: number): Oracle<From> => ({
@@ -100,9 +104,9 @@ export interface OracleSettled<From> {
 /**
  * Answers what can be answered.
  *
- * Both kinds wait for a round that started after they arrived. Without it a leader that was deposed long ago hands
- * out numbers below those that its successor's writes were acknowledged with, or calls such a number the current
- * one, and a read misses what was acknowledged before it began.
+ * Unless they are witnessed, both kinds wait for a round that started after they arrived. Without it a leader that was
+ * deposed long ago hands out numbers below those that its successor's writes were acknowledged with, or calls such a
+ * number the current one, and a read misses what was acknowledged before it began.
  *
  * `current` is what was handed out, not the ceiling: reads at the ceiling would be reads of revisions that are yet
  * to be given to writes. Numbers above a ceiling that is not committed may be given again by the next leader.

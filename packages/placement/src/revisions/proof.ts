@@ -11,6 +11,9 @@ export type Proof =
 export const WANTED: Proof = { kind: 'wanted' }
 const GIVEN: Proof = { kind: 'given' }
 
+/** `isWitnessed`: whoever asks is a follower of this term, and forms a majority with the leader. No round is needed then. */
+export const firstProof = (isWitnessed: boolean): Proof => (isWitnessed ? GIVEN : WANTED)
+
 interface Waiting {
   readonly proof: Proof
 }

@@ -1,7 +1,7 @@
 import type { Index, KeyRange, Revision } from '@kvorum/model'
 import { overlapAny, type Transactions } from './transactions.js'
 import type { LeaderRevisions, Resolve } from './leader.js'
-import { isProven, WANTED } from './proof.js'
+import { firstProof, isProven } from './proof.js'
 
 /** Everything at or below `revision` that touches the ranges asked about is applied at `index` of this log. */
 export interface Resolved {
@@ -16,16 +16,18 @@ export type ResolveRequest = Omit<Resolve, 'proof' | 'asksBelow'> & { readonly p
 /**
  * Asks for a promise: every write at or below `revision` that there will ever be is applied. `revision` must have been
  * handed out already: later ones can still be given to anybody. The round of leadership has to start after this, when
- * the revision is known; an older round says nothing about writes that another leader was given since.
+ * the revision is known; an older round says nothing about writes that another leader was given since. A witness
+ * will do as well, because it knew the revision when it asked.
  */
 export const askResolve = (
   leader: LeaderRevisions,
   { id, revision, ranges, patient }: ResolveRequest,
+  isWitnessed: boolean = false,
 ): LeaderRevisions => ({
   ...leader,
   resolves: [
     ...leader.resolves,
-    { id, revision, ranges, asksBelow: patient ? leader.nextAsk : 0, proof: WANTED },
+    { id, revision, ranges, asksBelow: patient ? leader.nextAsk : 0, proof: firstProof(isWitnessed) },
   ],
 })
 

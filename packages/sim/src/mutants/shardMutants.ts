@@ -2,6 +2,7 @@ import { BACKUP_MUTANTS } from './backupMutants.js'
 import { BY_ITSELF, type Mutant, type Patch } from './mutant.js'
 import { REMOTE_WATCH_MUTANTS } from './remoteWatchMutants.js'
 import { MERGE_MUTANTS } from './mergeMutants.js'
+import { WITNESS_MUTANTS } from './witnessMutants.js'
 
 const RULES = 'placement/dist/revisions'
 
@@ -532,5 +533,6 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   },
   ...MERGE_MUTANTS,
   ...REMOTE_WATCH_MUTANTS,
+  ...WITNESS_MUTANTS,
   ...BACKUP_MUTANTS,
 ]

@@ -38,7 +38,9 @@ export class Nemesis {
     this.#every('crash', faults.crash, time => this.#crash(time))
     this.#every('pause', faults.pause, time => this.#pause(time))
     this.#every('oracle', faults.oracle, time => this.#oracle(time))
-    this.#every('deposed', faults.deposed, time => this.#depose(time))
+    this.#every('deposed', faults.deposed, time =>
+      faults.deposesPair ? this.#deposePair(time) : this.#depose(time),
+    )
     this.#every('freeze', faults.clock.freeze, time => this.#freeze(time))
     this.#every('halfJoined', faults.halfJoined ?? NEVER, time => this.#crashHalfJoined(time))
     this.#every('storeStall', faults.disk.stall ?? NEVER, time => this.#stallStore(time))
@@ -274,21 +276,42 @@ export class Nemesis {
    * it goes on as if it were the leader.
    */
   #depose(time: Micros): void {
-    const { nodes, network, observer } = this.#cluster
+    const { nodes, observer } = this.#cluster
     const { group } = this.#random.pick(observer.truths.shards)
     const leader = this.#cluster.leaderOf(group)
     if (leader === undefined) return
     const others = nodes.filter(node => node !== leader && node.state?.groups.has(group))
-    const cuts = others.flatMap(({ station }): Cut[] => [
-      [station, leader.station],
-      [leader.station, station],
-    ])
+    this.#leaveBehind([leader], others, time)
+  }
+
+  /** The same for the oracle and one more member, which goes on following it. */
+  #deposePair(time: Micros): void {
+    const leader = this.#cluster.leaderOf(META_GROUP)
+    if (leader === undefined) return
+    const followers = this.#cluster.nodes.filter(node => node !== leader)
+    const loyal = this.#random.pick(followers)
+    this.#leaveBehind(
+      [leader, loyal],
+      followers.filter(node => node !== loyal),
+      time,
+    )
+  }
+
+  #leaveBehind(few: readonly SimNode[], others: readonly SimNode[], time: Micros): void {
+    const cuts = few.flatMap(one =>
+      others.flatMap(({ station }): Cut[] => [
+        [station, one.station],
+        [one.station, station],
+      ]),
+    )
     this.#block('isolate', cuts)
-    leader.clock.freeze()
-    this.#did('frozen clock', `n${leader.station}`)
+    for (const { clock, station } of few) {
+      clock.freeze()
+      this.#did('frozen clock', `n${station}`)
+    }
     this.#after(time, 'deposedEnds', () => {
-      network.unblock(cuts)
-      leader.clock.thaw()
+      this.#cluster.network.unblock(cuts)
+      for (const { clock } of few) clock.thaw()
     })
   }
 

@@ -1,6 +1,7 @@
 import { withFewReplicas } from './fewReplicas.js'
 import { withBackups } from './backups.js'
 import { withCachedScans } from './cachedScans.js'
+import { withDeposedPairs } from './deposedPairs.js'
 import { withFences } from './fences.js'
 import { withLaggingReplicas } from './laggingReplicas.js'
 import { withLastingLoss } from './lastingLoss.js'
@@ -226,6 +227,7 @@ export const LAYERED_PROFILES = {
   },
   longWalks: { add: withLongWalks, bases: ['powerLoss', 'upkeep', 'shards', 'merges', 'backups', 'backups'] },
   cachedScans: { add: withCachedScans, bases: ['swarm', 'shards', 'merges'] },
+  deposedPairs: { add: withDeposedPairs, bases: ['deposed'] },
   pairs: { add: withPairs, bases: ['shards'] },
   pairMerges: { add: withPairMerges, bases: ['pairs'] },
   shardUpgrades: { add: withUpgrades, bases: ['shards', 'moves'] },

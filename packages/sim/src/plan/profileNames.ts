@@ -81,6 +81,7 @@ export const PROFILE_PURPOSES = {
   manyShards: 'Starts with 30 to 50 shards, so that watches across them wait at gaps before they ask.',
   laggingReplicas: 'Like lags. A replica that is a few entries behind leaves its reads to the leader.',
   rollingRestarts: 'Stops and starts one member after another. No request to the others may fail.',
+  deposedPairs: 'Like deposed, for the oracle. One follower stays with it, and goes on asking it.',
 } as const
 
 export type ProfileName = keyof typeof PROFILE_PURPOSES

@@ -47,10 +47,11 @@ export interface SwarmOptions {
  *    16   level 11; until then members run at level 10
  *    17   followers that have lost the connection to their leader campaign early
  *    18   after a split, watchers move on to the shards that they watch
+ *    19   level 12: followers witness the leadership when they ask for revisions or promises
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 18
+export const NEWEST_DRAW: Draw = 19
 
 export interface ClusterOptions {
   readonly nodes: number
@@ -249,6 +250,8 @@ export interface FaultOptions {
   readonly halfJoined?: Recurring
   /** Leaders that do not notice that they were deposed. */
   readonly deposed: Recurring
+  /** The deposed leader is the oracle, and one other member stays with it. */
+  readonly deposesPair?: true
 }
 
 export type StragglerKind = 'appends' | 'snapshots' | 'chunks' | 'requests' | 'replies'
@@ -302,7 +305,7 @@ export interface ClockFaults {
 
 export function drawSwarm(seed: number, random: Random, draw: Draw = NEWEST_DRAW): SwarmOptions {
   const learnersMax = draw < 10 ? 1 : random.stream('learners').pick([1, 2, 3])
-  const level = draw < 16 ? 10 : LEVEL
+  const level = draw < 16 ? 10 : draw < 19 ? 11 : LEVEL
   const cluster = { ...drawCluster(random.stream('cluster')), level, learnersMax, asksAnybody: draw < 10 }
   const workload = drawWorkload(random.stream('workload'))
   // Room comes back by compaction, which is of the first group, and by deletion, which ends the lists.
