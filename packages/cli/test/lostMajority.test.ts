@@ -112,6 +112,14 @@ t.test('a drain names the shard without a majority that holds it up', async t =>
   }
 })
 
+t.test('a drain that is refused as unhealthy names the shard without a majority', async t => {
+  const unhealthy = new KvorumError('ERR_KV_UNHEALTHY', 'etcdserver: unhealthy cluster')
+  t.match(await play('node drain a', { ...DOWN, 'kvorum.v1.Shard/Drain': unhealthy }), {
+    status: 1,
+    err: /^Error: a cannot .* shard 2 has no majority/,
+  })
+})
+
 t.test('status warns of a shard without a majority, which the member may not hold', async t => {
   const remembered = {
     [LIST]: {

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ServiceError } from '@grpc/grpc-js'
-import { groupId, nodeId } from '@kvorum/model'
+import { groupId, nodeId, type NodeId } from '@kvorum/model'
 import { MERGES_FROM_LEVEL } from '@kvorum/placement'
 import type { RpcName } from '@kvorum/protocol'
 import t, { type Test } from 'tap'
@@ -187,6 +187,23 @@ t.test('moves and hand-overs that cannot be', t =>
       if (refusal === 'drainNowhere') await refused(t, caller, DRAIN, { node_id: self }, code, text)
       else await refused(t, caller, MOVE, { shard: 1, from_id: self, to_id: OTHER_MEMBER }, code, text)
     }
+  }),
+)
+
+t.test('a drain that a shard without a majority holds up does not advise adding a member', t =>
+  withServer(t, async (caller, { node }) => {
+    node.metaRefusal = 'drainNowhere'
+    node.other.connected = false
+    const view = node.shards()
+    const on = (...replicas: NodeId[]): void => {
+      node.shards = () => ({ ...view, shards: view.shards.map(shard => ({ ...shard, replicas })) })
+    }
+    on(node.self, OTHER_MEMBER)
+    await refused(t, caller, DRAIN, { node_id: node.self }, 14, 'etcdserver: unhealthy cluster')
+    on(OTHER_MEMBER)
+    await refused(t, caller, DRAIN, { node_id: node.self }, 9, /add a member first$/)
+    on(node.self)
+    await refused(t, caller, DRAIN, { node_id: node.self }, 9, /add a member first$/)
   }),
 )
 

@@ -65,8 +65,9 @@ async function obstacleToDrain(
     : `${nameOf(known, id)} cannot hand over all its replicas while ${noMajorityText(shards)}.\n${TO_RESTORE_MAJORITY}`
 }
 
-const isNowhereToGo = (error: unknown): boolean =>
-  error instanceof Error && error.message.includes('no other member can take the replicas')
+/** Neither refusal names a shard. Older servers advise adding a member even if a shard has no majority. */
+const mayLackMajority = (error: unknown): boolean =>
+  error instanceof Error && /unhealthy cluster|no other member can take the replicas/.test(error.message)
 
 const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Command =>
   defineRootVerb({
@@ -83,8 +84,7 @@ const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Co
       const response = await connection
         .call('kvorum.v1.Shard/Drain', request)
         .catch(async (error: unknown) => {
-          // The server advises adding a member, which does not help a shard without a majority.
-          const reason = isNowhereToGo(error)
+          const reason = mayLackMajority(error)
             ? await obstacleToDrain(connection, known, request.node_id)
             : null
           throw reason === null ? error : new Error(reason, { cause: error })

@@ -136,12 +136,22 @@ export const shardTransfer: Unary<'kvorum.v1.Shard/Transfer'> = async (edge, req
 }
 
 export const shardDrain: Unary<'kvorum.v1.Shard/Drain'> = async (edge, request, call) => {
-  const drained = await command(edge, call, {
-    kind: 'drainNode',
-    node: nodeId(request.node_id),
-    drain: !request.undo,
-  })
-  return drained.ok ? ok({ header: clusterHeader(edge) }) : drained
+  const node = nodeId(request.node_id)
+  const drained = await command(edge, call, { kind: 'drainNode', node, drain: !request.undo })
+  if (drained.ok) return ok({ header: clusterHeader(edge) })
+  // That refusal advises adding a member, which does not help a shard without a majority.
+  const isStuck = drained.error.code === 'drainNowhere' && holdsStuckShard(edge.node.shards(), node)
+  return isStuck ? refuse('unhealthy') : drained
+}
+
+/** Whether the member has a replica of a shard of which no majority can be reached. */
+function holdsStuckShard(view: ShardsView | null, member: NodeId): boolean {
+  if (view === null) return false
+  const reached = new Set(view.nodes.filter(({ connected }) => connected).map(({ node }) => node))
+  return view.shards.some(
+    ({ replicas }) =>
+      replicas.includes(member) && 2 * replicas.filter(node => reached.has(node)).length <= replicas.length,
+  )
 }
 
 const command = (edge: Edge, call: Pick<Call, 'signal' | 'stages'>, meta: MetaCommand) =>
