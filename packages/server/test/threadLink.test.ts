@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { createServer } from 'node:http'
 import fc from 'fast-check'
 import t from 'tap'
 import { LIMITS } from '@kvorum/model'
@@ -136,6 +137,20 @@ t.test('a connection that has ended is not cut before its last answer has left',
   line.finish()
   await settle()
   t.strictSame(heard.signals, ['ended', 'closed'])
+})
+
+t.test('a request that comes in one batch with the end of its connection is answered', async t => {
+  const { socket, line, heard, settle } = socketPair()
+  const server = createServer((_request, response) => {
+    queueMicrotask(() => setImmediate(() => response.end('answer')))
+  })
+  server.emit('connection', socket)
+  await settle()
+  line.send(Buffer.from('GET / HTTP/1.1\r\nhost: x\r\n\r\n'))
+  line.end()
+  while (!heard.signals.includes('ended')) await settle()
+  t.match(Buffer.concat(heard.chunks).toString(), /^HTTP\/1\.1 200 .*answer$/s)
+  socket.destroy()
 })
 
 t.test('when the client has gone, a write that waited is called back', async t => {

@@ -27,7 +27,7 @@ export class ThreadSocket extends Duplex implements ClientSocket {
     this.#line = link.open(opened.id, {
       data: bytes => this.#receive(bytes),
       room: () => this.#resumeWriting(),
-      ended: () => this.push(null),
+      ended: () => this.#endSoon(),
       finished: () => this.#finished?.(),
       closed: () => this.destroy(),
     })
@@ -53,6 +53,14 @@ export class ThreadSocket extends Duplex implements ClientSocket {
     this.#unread += bytes.length
     const isReadAtOnce = this.readableFlowing === true && this.readableLength === 0
     if (this.push(isReadAtOnce ? bytes : ownCopy(bytes))) this._read()
+  }
+
+  /**
+   * A socket reports its end a round of the event loop after its last data. The HTTP server gives up on its requests then, so
+   * without that round a client that ends its side after a request would get no answer.
+   */
+  #endSoon(): void {
+    setImmediate(() => setImmediate(() => this.push(null)))
   }
 
   override _read(): void {
