@@ -109,6 +109,18 @@ t.test('both protocols on one port, chosen in the handshake', async t => {
   t.match((await metrics(server)).match(/kvorum_tls_client_failures_total (\d+)/)?.[1], /[1-9]/)
 })
 
+t.test('pipelined requests are all answered, although their responses pile up', async t => {
+  await using server = await running(SERVER)
+  const socket = connectTls({ port: server.port, host: '127.0.0.1', rejectUnauthorized: false })
+  let heard = ''
+  socket.setEncoding('latin1').on('data', (chunk: string) => (heard += chunk))
+  socket.on('error', () => {})
+  const request = 'GET /version HTTP/1.1\r\nhost: x\r\n'
+  socket.write(`${request}\r\n`.repeat(1_999) + `${request}connection: close\r\n\r\n`)
+  await until(() => socket.closed, 'the end of the connection')
+  t.equal(heard.match(/HTTP\/1\.1 200 /g)?.length, 2_000)
+})
+
 async function metrics({ port }: Running, shown: Shown = { name: null }): Promise<string> {
   const options = await clientFiles(shown)
   return new Promise((resolve, reject) => {

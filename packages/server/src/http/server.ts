@@ -1,5 +1,6 @@
 import type { Server } from 'node:http'
 import type { Duplex } from 'node:stream'
+import { TLSSocket } from 'node:tls'
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { GrpcServer, type ClientSocket, type Status } from '@kvorum/grpc'
 import { ETCD_API_VERSION, KVORUM_VERSION, refuse } from '@kvorum/model'
@@ -139,6 +140,7 @@ function front(app: FastifyInstance, edge: Edge, webSockets: WebSockets | null):
   const server = app.server as Server
   // Without this event, which a server that never listens does not get, headersTimeout is not enforced.
   server.emit('listening')
+  server.on('connection', parseTlsAsStream)
   const accept = (connection: Duplex): void => void server.emit('connection', connection)
   const http2 = new GrpcServer(
     { open: () => NO_GRPC, openHttp: call => overHttp2(call, accept) },
@@ -163,6 +165,16 @@ function front(app: FastifyInstance, edge: Edge, webSockets: WebSockets | null):
       await app.close()
     },
   }
+}
+
+/**
+ * Node's parser reads straight from a socket, and is paused while pipelined responses pile up. TLS still hands it what it has
+ * decrypted, which is an error that resets the connection. Once anybody listens for data, the parser reads from the stream.
+ */
+function parseTlsAsStream(connection: Duplex): void {
+  if (!(connection instanceof TLSSocket)) return
+  const ignore = (): void => {}
+  connection.on('data', ignore).off('data', ignore)
 }
 
 /** Bodies are read by the routes, whatever their content type says or whether there is one, as in etcd. */
