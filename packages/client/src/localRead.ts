@@ -44,8 +44,16 @@ const operationsOf = ({ success = [], failure = [] }: Init<pb.TxnRequest>): read
   ...failure,
 ]
 
-const isLocal = (txn: Init<pb.TxnRequest>): boolean =>
-  operationsOf(txn).every(({ request_range }) => request_range?.serializable === true)
+const readsOf = (txn: Init<pb.TxnRequest>): readonly Init<pb.RequestOp>[] =>
+  operationsOf(txn).flatMap(operation =>
+    operation.request_txn ? readsOf(operation.request_txn) : [operation],
+  )
+
+/** As kvorum's servers decide it: by the ranges at every depth. */
+function isLocal(txn: Init<pb.TxnRequest>): boolean {
+  const reads = readsOf(txn)
+  return reads.length > 0 && reads.every(({ request_range }) => request_range?.serializable === true)
+}
 
 const currentTxn = (txn: Init<pb.TxnRequest>): Init<pb.TxnRequest> => ({
   ...txn,
@@ -53,6 +61,7 @@ const currentTxn = (txn: Init<pb.TxnRequest>): Init<pb.TxnRequest> => ({
   failure: txn.failure?.map(currentOperation) ?? [],
 })
 
-const currentOperation = ({ request_range }: Init<pb.RequestOp>): Init<pb.RequestOp> => ({
-  request_range: { ...request_range, serializable: false },
-})
+const currentOperation = ({ request_range, request_txn }: Init<pb.RequestOp>): Init<pb.RequestOp> =>
+  request_txn
+    ? { request_txn: currentTxn(request_txn) }
+    : { request_range: { ...request_range, serializable: false } }
