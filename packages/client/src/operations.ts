@@ -131,7 +131,8 @@ export function rangeRequest(keys: Keys, options: RangeOptions = {}): Init<pb.Ra
         ? SORT_ORDER.none
         : oneOf('order', SORT_ORDER, order ?? 'ascending'),
     sort_target: oneOf('sortBy', SORT_TARGET, sortBy ?? 'key'),
-    serializable: options.serializable ?? false,
+    // The encoder takes any truthy value, but the check for stale responses looks for `true`.
+    serializable: Boolean(options.serializable),
     keys_only: options.keysOnly ?? false,
     count_only: options.countOnly ?? false,
     min_mod_revision: wholeNumber('minModRevision', options.minModRevision ?? 0),

@@ -38,3 +38,9 @@ t.test('a serializable read sees own writes, also with nested transactions', asy
   t.same(await valuesOf(inTxn(op.txn({ success: [local] }))), ['new'], 'inside one')
   t.same(await valuesOf(inTxn(local, op.txn({}))), ['new'], 'beside one')
 })
+
+t.test('so does one that plain JavaScript asks for with another truthy value', async t => {
+  const options = { serializable: 1 as never }
+  t.same(await valuesOf(async db => (await db.get('k', options))?.text()), ['new'])
+  t.same(await valuesOf(inTxn(op.range('k', options))), ['new'], 'in a transaction')
+})
