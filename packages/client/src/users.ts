@@ -65,7 +65,9 @@ export class Users {
       throw invalid(`the options of a user must be an object, such as { password }, not ${shown(options)}`)
     const { password, roles = [], ...others } = options
     if (typeof roles === 'string') throw invalid('roles must be an array of names, not text')
-    const request = { name, password: password ?? '', options: { no_password: password === undefined } }
+    // Sent as the empty password, null would let anybody log in.
+    const hasNone = password === undefined || password === null
+    const request = { name, password: hasNone ? '' : passwordOf(password), options: { no_password: hasNone } }
     await this.#call(METHODS.userAdd, request, 'write', others)
     for (const role of roles) await this.grant(name, role, others)
   }
@@ -84,7 +86,7 @@ export class Users {
   }
 
   async setPassword(name: string, password: string, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.userChangePassword, { name, password }, 'write', options)
+    await this.#call(METHODS.userChangePassword, { name, password: passwordOf(password) }, 'write', options)
   }
 
   async grant(name: string, role: string, options: CallOptions = {}): Promise<void> {
@@ -136,6 +138,13 @@ export class Users {
   ): Promise<Response> {
     return callWith(this.#channel, 'call', method, request, kind, options)
   }
+}
+
+/** A missing one would be sent as the empty one, which locks the user out. */
+function passwordOf(given: string): string {
+  if (typeof given === 'string') return given
+  // `shown` would put a numeric password into the message.
+  throw invalid(`a password must be text, not ${typeof given === 'number' ? 'a number' : shown(given)}`)
 }
 
 const accessOf = (type: number): Access =>

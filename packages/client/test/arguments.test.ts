@@ -103,6 +103,9 @@ t.test('what would mean something else is refused before anything is sent', asyn
     [() => compare.value('k', '=', undefined as never), /a value to compare with must be text/],
     [() => db.users.add('ann', 'hers' as never), /must be an object, such as \{ password \}, not text/],
     [() => db.users.add('ann', { roles: 'app' as never }), /roles must be an array of names, not text/],
+    [() => db.users.add('ann', { password: 1234 as never }), /a password must be text, not a number/],
+    [() => db.users.setPassword('ann', undefined as never), /a password must be text, not undefined/],
+    [() => db.users.setPassword('ann', null as never), /a password must be text, not null/],
     [() => js.fenced(Promise.resolve()), /fenced needs a lock.*await is missing/],
     [() => js.fenced(undefined), /fenced needs a lock.*not undefined/],
     [() => js.values(json), /values needs a codec, such as json\(\).*not a function/],
@@ -257,4 +260,14 @@ t.test('a value that is no JSON makes a typed put reject', async t => {
       message: /as JSON/,
     })
   t.same(server.calls, [])
+})
+
+t.test('a user whose password is null gets none, and not the empty one', async t => {
+  const server = await FakeServer.start(t)
+  const db = await connect({ endpoints: server.endpoint })
+  t.teardown(() => db.close())
+  const hasNone: unknown[] = []
+  server.unary('etcdserverpb.Auth/UserAdd', ({ options }) => (hasNone.push(options?.no_password), { header }))
+  for (const password of [null, undefined, '', 'hers']) await db.users.add('ann', { password } as object)
+  t.same(hasNone, [true, true, false, false])
 })
