@@ -94,3 +94,17 @@ t.test('a stream of deletes gets nothing else, and does not skip those that were
     await t.rejects(read(), { code: 'ERR_KV_COMPACTED' })
   })
 })
+
+t.test('a stream keeps its position if it is moved to something that is no revision', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db }) => {
+    const stream = db.changeStream('streams/a', { prefix: 'a/' })
+    await stream.moveTo(3)
+    for (const wrong of [undefined, NaN, 1.5, -1, '', new Date(0), Promise.resolve(1)])
+      await t.rejects(stream.moveTo(wrong as never), { code: 'ERR_KV_INVALID_ARGUMENT' })
+    t.equal(await stream.position(), 3)
+    for (const same of ['4', 5n]) {
+      await stream.moveTo(same as never)
+      t.equal(await stream.position(), Number(same))
+    }
+  })
+})

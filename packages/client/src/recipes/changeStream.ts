@@ -4,6 +4,7 @@ import { invalid, KvorumError } from '../error.js'
 import type { Bytes, Keys } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { linkSignals } from '../linkedSignal.js'
+import { shown } from '../numbers.js'
 import { oneOf } from '../operations.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
@@ -76,6 +77,9 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
    * waits until the reader stops, so do not await this inside the loop.
    */
   async moveTo(revision: number | null): Promise<void> {
+    // It would replace the saved position with one that no reader accepts.
+    if (revision !== null && !(/^\d+$/.test(String(revision)) && Number.isSafeInteger(Number(revision))))
+      throw invalid(`moveTo needs a revision or null, not ${shown(revision)}`)
     const { signal } = this.#options
     const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
     try {
