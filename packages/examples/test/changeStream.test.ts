@@ -108,3 +108,26 @@ t.test('a stream keeps its position if it is moved to something that is no revis
     }
   })
 })
+
+t.test('a stream that would skip all its keys as its own is refused', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db }) => {
+    const first = async (keys: Parameters<typeof db.changeStream>[1]): Promise<string[]> => {
+      for await (const { events } of db.changeStream('orders', keys))
+        return events.map(({ entry }) => entry.name)
+      return []
+    }
+    await db.put('orders/1', 'tea')
+    await db.put('pens', 'red')
+    const refused = { code: 'ERR_KV_INVALID_ARGUMENT', message: /would deliver nothing/ }
+    for (const keys of [
+      { prefix: 'orders/' },
+      { prefix: 'orders/1' },
+      'orders/1',
+      { start: 'orders/1', end: 'orders/2' },
+    ])
+      await t.rejects(first(keys), refused)
+    t.equal(await db.count({ all: true }), 2, 'it has written nothing')
+    for (const keys of [{ all: true }, { start: 'orders/1' }, { start: 'orders/1', end: 'q' }] as const)
+      t.same(await first(keys), ['pens'])
+  })
+})

@@ -1,7 +1,7 @@
-import { concatBytes, fromUtf8, utf8 } from '@kvorum/model'
+import { compareBytes, concatBytes, equalBytes, fromUtf8, prefixEnd, utf8 } from '@kvorum/model'
 import type { Entry } from '../entry.js'
 import { invalid, KvorumError } from '../error.js'
-import type { Bytes, Keys } from '../keys.js'
+import { requestKeys, type Bytes, type Keys } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { linkSignals } from '../linkedSignal.js'
 import { shown } from '../numbers.js'
@@ -96,6 +96,11 @@ export class ChangeStream implements AsyncIterable<ChangeBatch> {
   }
 
   async *#read(): AsyncGenerator<ChangeBatch, void, undefined> {
+    if (areAllIn(this.#folder, this.#keys))
+      throw invalid(
+        `the change stream would deliver nothing, because it skips the keys under its name (${fromUtf8(this.#folder)}); ` +
+          'give it a name outside the keys that it follows',
+      )
     const lock = await takeLock(this.#db, this.#name, lockOptions(this.#options))
     const { signal, unlink } = linkSignals(this.#options.signal, lock.signal)
     const reading: Reading = {
@@ -283,6 +288,13 @@ export class ChangeBatch implements WatchBatch {
   done(): Promise<void> {
     return this.#done()
   }
+}
+
+function areAllIn(folder: Uint8Array, keys: Keys): boolean {
+  const { key, range_end: end } = requestKeys(keys)
+  if (!equalBytes(key.subarray(0, folder.length), folder)) return false
+  // An empty end means one key. A zero byte, which is before the start, means no end.
+  return end.length === 0 || (compareBytes(key, end) < 0 && compareBytes(end, prefixEnd(folder)!) <= 0)
 }
 
 function revisionIn(entry: Entry): number {
