@@ -226,6 +226,7 @@ const serverLogger = (logger: Logger): ServerLogger => ({
 export function configOf(flags: Flags): ServerConfig {
   checkFileIsAlone(flags)
   if ('data-dir' in flags) checkDirectory(flags['data-dir'])
+  checkValues(flags)
   const outcome = loadConfig({
     argv: Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
     environment: {},
@@ -255,6 +256,16 @@ function checkDirectory(given: unknown): void {
   if (given !== undefined && typeof given !== 'object') return
   const shown = given instanceof URL ? 'a URL; convert it with fileURLToPath' : inspect(given)
   throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `the data directory must be a path as text, not ${shown}`)
+}
+
+/** An environment variable that is not set would otherwise put the log or the backups in a directory named "undefined". */
+function checkValues(flags: Flags): void {
+  for (const [name, value] of Object.entries<unknown>(flags))
+    if (value === undefined || value === null)
+      throw new KvorumError(
+        'ERR_KV_INVALID_ARGUMENT',
+        `the flag ${name} is ${value}; leave it out to use its default`,
+      )
 }
 
 /** A server only warns about such flags. A program would not notice that its data goes to another directory. */

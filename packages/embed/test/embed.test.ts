@@ -237,6 +237,22 @@ t.test('a data directory that is not text is refused', async t => {
   process.chdir(before)
 })
 
+t.test('a flag without a value is refused, and not taken for the text "undefined"', async t => {
+  const directory = t.testdir()
+  const before = process.cwd()
+  process.chdir(directory)
+  const rows: readonly (readonly [object, RegExp])[] = [
+    [{ 'wal-dir': undefined }, /the flag wal-dir is undefined; leave it out/],
+    [{ 'backup-dirs': null }, /the flag backup-dirs is null; leave it out/],
+  ]
+  for (const [flags, message] of rows)
+    for (const start of [startNode, startCluster]) {
+      const closed = start({ flags } as object).then(started => started.close())
+      await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message })
+    }
+  process.chdir(before)
+})
+
 t.test('options that are not an object are refused', async t => {
   const refused = { code: 'ERR_KV_INVALID_ARGUMENT', message: /must be an object; valid names are/ }
   await t.rejects(startNode('./data' as never), refused)
