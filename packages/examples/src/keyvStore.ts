@@ -28,7 +28,8 @@ const BYTES_MAX = 2 ** 20
  * Keyv prefixes each key with its namespace and a colon, so clearing the namespace `a` also clears `a:b`. Do not set
  * `useKeyPrefix: false`: `clear` and iteration would find no keys.
  *
- * Keyv checks expiry itself, to the millisecond; the servers delete an expired value a little later.
+ * Keyv checks expiry itself, to the millisecond; the servers delete an expired value a little later. The store
+ * has no `has` or `hasMany`, because Keyv 5 would then leave out that check.
  *
  * With etcd, a write that timed out can still arrive late. It cannot undo a newer one, unless one of them is a `clear`.
  */
@@ -92,15 +93,6 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
 
   async clear(): Promise<void> {
     await repeated(() => this.#db.delete(this.#keysOf(this.namespace)))
-  }
-
-  async has(key: string): Promise<boolean> {
-    return (await this.#db.count(key)) > 0
-  }
-
-  async hasMany(keys: string[]): Promise<boolean[]> {
-    const found = await this.#read(keys, key => op.range(key, { countOnly: true }))
-    return found.map(result => result.kind === 'range' && result.count > 0)
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {

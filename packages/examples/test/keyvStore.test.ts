@@ -99,3 +99,14 @@ t.test('a write that arrives late undoes neither a newer value nor a delete', as
     })
   }
 })
+
+t.test('a value that has expired is missing, although the servers still have it', async t => {
+  await using node = await startNode()
+  const keyv = new Keyv({ store: new KeyvStore(node.db) })
+  await keyv.set('lasts', 1)
+  await keyv.set('expired', 2, 1)
+  const setAt = Date.now()
+  while (Date.now() <= setAt + 1) await node.db.get('k')
+  t.equal(await keyv.has('expired'), false)
+  t.same(await keyv.hasMany(['lasts', 'expired']), [true, false])
+})
