@@ -97,8 +97,10 @@ t.test('a shard of which a hand-made split has told too little is read, and spli
   cluster.until(() => [0, 1, 2].every(group => cluster.leaderOf(group) !== undefined))
   for (const [at, key] of keys.entries())
     t.ok(cluster.ask(cluster.nodes[at % 3]!, put(key, 'v'.repeat(1_744))).ok)
+  t.ok(startsIn(cluster).length === 2 && isQuiet(cluster), 'no split has begun yet')
   for (const { state } of cluster.nodes) {
-    // As if it had been halved without a look at its keys.
+    // As if it had been halved without a look at its keys. A split also outdates what was measured before it.
+    state.loads.measuring.measured.clear()
     const { shard } = state.groups.get(groupId(1))!.machine
     shard!.logicalBytes = Math.floor(shard!.logicalBytes / 2)
   }
