@@ -69,7 +69,10 @@ t.test('quiet watches keep their streams, and resume past a compaction', async t
   const clock: Clock = { ...systemClock, timer: (ms, callback) => systemClock.timer(ms / 12, callback) }
   const db = await connect({ endpoints, clock, timeoutMs: 120_000, attemptTimeoutMs: 60_000 })
   t.teardown(() => db.close())
-  const watches = Array.from({ length: 20 }, () => db.watch('quiet', { progress: true }).batches())
+  const opened = Array.from({ length: 20 }, () => db.watch('quiet', { progress: true }))
+  // A watch that starts after the first put never reports progress up to it.
+  await Promise.all(opened.map(({ started }) => started))
+  const watches = opened.map(watch => watch.batches())
   const progressTo = async (revision: number): Promise<void> => {
     for (const batches of watches) while ((await batches.next()).value!.revision < revision);
   }
