@@ -57,7 +57,7 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   }
 
   async getMany<Value>(keys: string[]): Promise<StoredData<Value | undefined>[]> {
-    const found = await this.#read(keys, key => op.get(key))
+    const found = await this.#read(keys)
     return found.map(
       result => textOf(result.kind === 'range' ? result.entries[0] : undefined) as StoredData<Value>,
     )
@@ -107,11 +107,11 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
     return namespace === undefined || namespace === '' ? { all: true } : { prefix: `${namespace}:` }
   }
 
-  /** Runs one operation per key, in as few transactions as possible. */
-  async #read(keys: readonly string[], operation: (key: string) => Operation): Promise<OperationResult[]> {
+  /** Reads the keys in as few transactions as possible. */
+  async #read(keys: readonly string[]): Promise<OperationResult[]> {
     const results: OperationResult[] = []
     for (const part of inParts(keys, () => 0))
-      results.push(...(await this.#db.txn({ success: part.map(operation) })).results)
+      results.push(...(await this.#db.txn({ success: part.map(key => op.get(key)) })).results)
     return results
   }
 
