@@ -44,3 +44,16 @@ t.test('calls from separate callbacks share one message per round of the event l
   await nextRound()
   t.same(messages, [[6]], 'after a quiet round, a call leaves at once again')
 })
+
+t.test('calls that are canceled before they are sent take no room', async t => {
+  const outbox = new Outbox(() => t.fail('nothing is left to send'))
+  const request = Buffer.alloc(100_000)
+  const rest = { method: 1, timeout_ms: 0, metadata: [], session: 0n, sequence: 0, acknowledged_below: 0 }
+  for (let number = 1; number <= 100; number++) {
+    outbox.add({ number, request, ...rest })
+    outbox.cancel(number)
+  }
+  await nextRound()
+  t.equal(outbox.totalBytes, 0)
+  t.ok(outbox.hasRoom)
+})

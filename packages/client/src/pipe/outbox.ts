@@ -51,11 +51,11 @@ export class Outbox {
     this.#schedule()
   }
 
-  /** One that has not left does not leave any more. */
+  /** A call that has not been sent yet is dropped. */
   cancel(number: number): void {
     const at = this.#calls.findIndex(call => call.number === number)
     if (at < 0) this.#canceled.push(number)
-    else this.#calls.splice(at, 1)
+    else this.#bytes -= sizeOf(this.#calls.splice(at, 1)[0]!)
     this.#schedule()
   }
 
