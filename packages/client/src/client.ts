@@ -1,4 +1,5 @@
 import type { Init } from '@kvorum/protocol'
+import { isOn } from './arguments.js'
 import { callWith, type Channel } from './channel.js'
 import type { CallKind } from './classify.js'
 import { parseEndpoint, type Target } from './endpoint.js'
@@ -12,8 +13,8 @@ import {
   alarmOf,
   disarmRequest,
   hashKvOf,
-  isMeant,
   LIST_ALARMS,
+  selectorOf,
   type Alarm,
   type HashKv,
 } from './maintenance.js'
@@ -77,7 +78,7 @@ export class KvorumClient extends Keyspace {
 
   /** Lists the members of the cluster. With `serializable`, one server responds from its own, possibly stale, list. */
   async members(options: { readonly serializable?: boolean } & CallOptions = {}): Promise<readonly Member[]> {
-    const request = { linearizable: options.serializable !== true }
+    const request = { linearizable: options?.serializable !== true }
     const message = await this.#call('members', METHODS.memberList, request, 'read', options)
     return message.members.map(memberOf)
   }
@@ -87,7 +88,7 @@ export class KvorumClient extends Keyspace {
     peerUrls: readonly string[],
     options: { readonly learner?: boolean } & CallOptions = {},
   ): Promise<Member> {
-    const request = { peerURLs: urlsOf(peerUrls), isLearner: options.learner ?? false }
+    const request = { peerURLs: urlsOf(peerUrls), isLearner: isOn(options?.learner) }
     const message = await this.#call('addMember', METHODS.memberAdd, request, 'write', options)
     if (message.member === null) throw invalid('the response does not include the new member')
     return memberOf(message.member)
@@ -153,7 +154,7 @@ export class KvorumClient extends Keyspace {
     revision: number,
     options: { readonly physical?: boolean } & CallOptions = {},
   ): Promise<void> {
-    const request = { revision: wholeNumber('revision', revision), physical: options.physical ?? false }
+    const request = { revision: wholeNumber('revision', revision), physical: isOn(options?.physical) }
     await this.#call('compact', METHODS.compact, request, 'write', options)
   }
 
@@ -171,9 +172,10 @@ export class KvorumClient extends Keyspace {
 
   /** Clears one alarm, or all, and resolves with those cleared. If the cause remains, the alarm may be raised again. */
   async disarm(meant?: Alarm, options: CallOptions = {}): Promise<readonly Alarm[]> {
+    const isMeant = selectorOf(meant)
     const { alarms } = await this.#call('call', METHODS.alarm, LIST_ALARMS, 'read', options)
     const gone: Alarm[] = []
-    for (const each of alarms.filter(alarm => isMeant(alarm, meant))) {
+    for (const each of alarms.filter(isMeant)) {
       const message = await this.#call('call', METHODS.alarm, disarmRequest(each), 'write', options)
       gone.push(...message.alarms.map(alarmOf))
     }
@@ -219,8 +221,9 @@ export class KvorumClient extends Keyspace {
    * second. Not supported by etcd.
    */
   async revisionAt(time: Date | number, options: CallOptions = {}): Promise<number | null> {
-    const at = Math.floor(Number(time))
-    if (!Number.isSafeInteger(at)) throw invalid('the time is not a date')
+    const at = Math.floor(Number(time ?? NaN))
+    if (!Number.isSafeInteger(at))
+      throw invalid('the time must be a valid Date, or milliseconds since the epoch')
     const { found } = await this.#call('call', METHODS.revisionAt, { time: at }, 'read', options)
     return found === null ? null : found.revision
   }

@@ -1,4 +1,5 @@
 import { fromUtf8, isError } from '@kvorum/model'
+import { checkFunction } from './arguments.js'
 import { invalid, KvorumError } from './error.js'
 import { isPromise } from './isPromise.js'
 import type { Bytes } from './keys.js'
@@ -21,18 +22,24 @@ export const text: Codec<string> = { encode: value => value, decode: fromUtf8 }
  * library's parse function works well. Without `check`, values are not validated. Reading a value that cannot be parsed
  * or fails the check rejects with ERR_KV_VALUE_INVALID.
  */
-export const json = <Value>(check?: (stored: unknown) => Value): Codec<Value> => ({
-  encode: value => {
-    const written = stringified(value)
-    if (written === undefined) throw invalid('the value cannot be serialized as JSON')
-    if (written === '{}') checkNothingIsLost(value)
-    return written
-  },
-  decode: stored => {
-    const value: unknown = JSON.parse(fromUtf8(stored))
-    return check === undefined ? (value as Value) : check(value)
-  },
-})
+export function json<Value>(check?: (stored: unknown) => Value): Codec<Value> {
+  if (check !== undefined) checkFunction('the check of json()', check)
+  return {
+    encode: value => {
+      const written = asJson('the value', (): string | undefined => JSON.stringify(value))
+      if (written === undefined) throw invalid('the value cannot be serialized as JSON')
+      if (written === '{}') checkNothingIsLost(value)
+      // A reader would take it for a missing key.
+      if (written === 'null' && typeof value === 'number')
+        throw invalid(`${value} cannot be serialized as JSON`)
+      return written
+    },
+    decode: stored => {
+      const value: unknown = JSON.parse(fromUtf8(stored))
+      return check === undefined ? (value as Value) : check(value)
+    },
+  }
+}
 
 /** JSON.stringify writes these as {}, whatever they hold. */
 function checkNothingIsLost(value: unknown): void {
@@ -41,13 +48,14 @@ function checkNothingIsLost(value: unknown): void {
     throw invalid('a Map or Set cannot be serialized as JSON; convert it to an object or an array first')
 }
 
-function stringified(value: unknown): string | undefined {
+/** Runs `write`, which calls JSON.stringify, and refuses `name` if JSON cannot hold it. */
+export function asJson<Written>(name: string, write: () => Written): Written {
   try {
-    return JSON.stringify(value)
+    return write()
   } catch (error) {
     // Bigints and circular structures. Anything else comes from the value's own `toJSON`.
     if (!(error instanceof TypeError)) throw error
-    throw invalid(`the value cannot be serialized as JSON: ${error.message}`)
+    throw invalid(`${name} cannot be serialized as JSON: ${error.message}`)
   }
 }
 

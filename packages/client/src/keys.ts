@@ -1,5 +1,6 @@
 import { isUint8Array } from 'node:util/types'
 import { compareBytes, copyBytes, EMPTY, prefixEnd, utf8 } from '@kvorum/model'
+import { isOn } from './arguments.js'
 import { Entry } from './entry.js'
 import { invalid } from './error.js'
 import { shown } from './numbers.js'
@@ -59,15 +60,11 @@ export function requestKeys(keys: Keys): RequestKeys {
   if (isRow(keys)) return point(keys.key)
   const form = Object.keys(keys).sort().join()
   if (form === 'prefix' && 'prefix' in keys) return prefixed(bytesOf('a prefix', keys.prefix))
-  if (form === 'all' && 'all' in keys && meansYes(keys.all)) return { key: ZERO, range_end: ZERO }
+  if (form === 'all' && 'all' in keys && isOn(keys.all)) return { key: ZERO, range_end: ZERO }
   if (form === 'start' && 'start' in keys) return { key: startOf(keys.start), range_end: ZERO }
   if (form === 'end,start' && 'start' in keys) return between(keys.start, keys.end)
   throw invalid(`keys cannot be selected with { ${form.replaceAll(',', ', ')} }; ${FORMS}`)
 }
-
-/** Text from a flag or an environment variable is truthy even if it says no, and would select every key. */
-const meansYes = (given: unknown): boolean =>
-  Boolean(given) && !(typeof given === 'string' && /^\s*(?:false|no|off|0)\s*$/i.test(given))
 
 const isRow = (keys: object): keys is { readonly key: Bytes } =>
   keys instanceof Entry || ('key' in keys && Object.keys(keys).every(name => ROW_NAMES.has(name)))

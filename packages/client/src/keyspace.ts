@@ -1,5 +1,6 @@
 import { EMPTY } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
+import { isOn } from './arguments.js'
 import { callWith, type Channel } from './channel.js'
 import type { Clock } from './clock.js'
 import type { Codec } from './codecs.js'
@@ -198,7 +199,7 @@ export class Keyspace {
   /** Grants a lease of at least `ttl` seconds and keeps it alive in the background. */
   async lease(ttl: number, options: LeaseOptions = {}): Promise<Lease> {
     const grantedAt = this.#channel.settings.clock.now()
-    const request = { TTL: wholeNumber('ttl', ttl), ID: idOf('id', options.id ?? 0n) }
+    const request = { TTL: wholeNumber('ttl', ttl), ID: idOf('id', options?.id ?? 0n) }
     const granted = await callWith(this.#channel, 'lease', METHODS.leaseGrant, request, 'write', options)
     return new Lease(granted.ID, granted.TTL, grantedAt, this.#keepAlive, id => this.revokeLease(id))
   }
@@ -210,7 +211,7 @@ export class Keyspace {
 
   /** Returns the remaining and granted TTL of a lease. With `keys`, also returns the keys attached to it. */
   async leaseTimes(id: bigint, options: { readonly keys?: boolean } & CallOptions = {}): Promise<LeaseTimes> {
-    const request = { ID: idOf('id', id), keys: options.keys ?? false }
+    const request = { ID: idOf('id', id), keys: isOn(options?.keys) }
     const message = await callWith(
       this.#channel,
       'leaseTimes',
@@ -307,7 +308,7 @@ export class Keyspace {
    * the cluster also runs health checks against it.
    */
   register(service: Bytes, instance: Instance, options: RegisterOptions = {}): Promise<Registration> {
-    return register(this, service, instance, { ...options, isPart: this.#channel.part !== undefined })
+    return register(this, service, instance, options, this.#channel.part !== undefined)
   }
 
   /**

@@ -1,4 +1,7 @@
 import { pb, type Init } from '@kvorum/protocol'
+import { checkObject } from './arguments.js'
+import { idOf } from './numbers.js'
+import { oneOf } from './operations.js'
 
 /** `noSpace`: the quota is used up, and puts are rejected. `corrupt`: a member's data differs from the others'. */
 export type AlarmKind = 'noSpace' | 'corrupt'
@@ -37,11 +40,14 @@ export const disarmRequest = ({ memberID, alarm }: pb.AlarmMember): Init<pb.Alar
   alarm,
 })
 
-/** Whether `alarm` is the one that is meant; where none is, all are. */
-export const isMeant = (
-  { memberID, alarm }: pb.AlarmMember,
-  meant: { readonly memberId: bigint; readonly kind: AlarmKind | null } | undefined,
-): boolean => meant === undefined || (memberID === meant.memberId && kindOf(alarm) === meant.kind)
+/** Selects the given alarm, or all alarms if none is given. */
+export function selectorOf(meant: Alarm | undefined): (alarm: pb.AlarmMember) => boolean {
+  if (meant === undefined) return () => true
+  checkObject('the alarm to clear', meant)
+  const id = idOf('the memberId of an alarm', meant.memberId)
+  if (meant.kind !== null) oneOf('the kind of an alarm', NUMBERS, meant.kind)
+  return ({ memberID, alarm }) => memberID === id && kindOf(alarm) === meant.kind
+}
 
 export const alarmOf = ({ memberID, alarm }: pb.AlarmMember): Alarm => ({
   memberId: memberID,

@@ -1,5 +1,6 @@
 import { EMPTY } from '@kvorum/model'
 import { pb, type Init } from '@kvorum/protocol'
+import { isOn } from './arguments.js'
 import { Entry, entryOf } from './entry.js'
 import { invalid } from './error.js'
 import { bytesOf, point, requestKeys, type Bytes, type Keys } from './keys.js'
@@ -85,13 +86,14 @@ export interface RangeResult {
 
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): Init<pb.PutRequest> {
   checkNames('put', options)
+  const keepsValue = isOn(options.keepValue)
   return {
     key: point(key).key,
-    value: options.keepValue === true ? noValue(value) : bytesOf('a value', value),
+    value: keepsValue ? noValue(value) : bytesOf('a value', value),
     lease: options.lease === undefined ? 0n : leaseOf(options.lease),
-    prev_kv: options.prevKv ?? false,
-    ignore_value: options.keepValue ?? false,
-    ignore_lease: options.keepLease ?? false,
+    prev_kv: isOn(options.prevKv),
+    ignore_value: keepsValue,
+    ignore_lease: isOn(options.keepLease),
   }
 }
 
@@ -112,7 +114,7 @@ function leaseOf(lease: bigint | { readonly id: bigint }): bigint {
 
 export function deleteRequest(keys: Keys, options: DeleteOptions = {}): Init<pb.DeleteRangeRequest> {
   checkNames('delete', options)
-  return { ...requestKeys(keys), prev_kv: options.prevKv ?? false }
+  return { ...requestKeys(keys), prev_kv: isOn(options.prevKv) }
 }
 
 export function rangeRequest(keys: Keys, options: RangeOptions = {}): Init<pb.RangeRequest> {
@@ -131,10 +133,9 @@ export function rangeRequest(keys: Keys, options: RangeOptions = {}): Init<pb.Ra
         ? SORT_ORDER.none
         : oneOf('order', SORT_ORDER, order ?? 'ascending'),
     sort_target: oneOf('sortBy', SORT_TARGET, sortBy ?? 'key'),
-    // The encoder takes any truthy value, but the check for stale responses looks for `true`.
-    serializable: Boolean(options.serializable),
-    keys_only: options.keysOnly ?? false,
-    count_only: options.countOnly ?? false,
+    serializable: isOn(options.serializable),
+    keys_only: isOn(options.keysOnly),
+    count_only: isOn(options.countOnly),
     min_mod_revision: wholeNumber('minModRevision', options.minModRevision ?? 0),
     max_mod_revision: wholeNumber('maxModRevision', options.maxModRevision ?? 0),
     min_create_revision: wholeNumber('minCreateRevision', options.minCreateRevision ?? 0),
@@ -154,7 +155,8 @@ export function oneOf<Word extends string, Meaning>(
   given: Word,
 ): Meaning {
   if (Object.hasOwn(words, given)) return words[given]
-  throw invalid(`${name} must be one of ${Object.keys(words).join(', ')}, not ${JSON.stringify(given)}`)
+  const written = typeof given === 'string' ? JSON.stringify(given) : shown(given)
+  throw invalid(`${name} must be one of ${Object.keys(words).join(', ')}, not ${written}`)
 }
 
 const SORT_ORDER = {

@@ -1,10 +1,11 @@
+import { isRecord, notAnObject } from './arguments.js'
 import type { LeaseOptions } from './keyspace.js'
 import { invalid } from './error.js'
 import { shown } from './numbers.js'
 import type { ChangeStreamOptions } from './recipes/changeStream.js'
 import type { LockOptions } from './recipes/lock.js'
 import type { QueueOptions } from './recipes/queue.js'
-import type { RegisterOptions } from './recipes/service.js'
+import type { CheckOptions, RegisterOptions } from './recipes/service.js'
 import type { ViewOptions } from './recipes/view.js'
 import type { DeleteOptions, PutOptions, RangeOptions } from './operations.js'
 import type { RetryPolicy } from './backoff.js'
@@ -58,6 +59,14 @@ const lock: NamesOf<LockOptions> = { ttl: true, value: true, signal: true }
 const queue: NamesOf<QueueOptions> = { ttl: true }
 const changeStream: NamesOf<ChangeStreamOptions> = { begin: true, only: true, ttl: true, signal: true }
 const register: NamesOf<RegisterOptions> = { id: true, ttl: true, check: true }
+const check: NamesOf<CheckOptions & { kind: 'http' }> = {
+  kind: true,
+  interval: true,
+  timeout: true,
+  failures: true,
+  path: true,
+  status: true,
+}
 const view: NamesOf<ViewOptions> = { signal: true }
 const connect: NamesOf<ConnectOptions> = {
   endpoints: true,
@@ -110,6 +119,7 @@ const NAMES = {
   queue,
   changeStream,
   register,
+  check: { ...check, deregisterAfter: true },
   view,
   compact: { ...call, physical: true },
   leaseTimes: { ...call, keys: true },
@@ -139,8 +149,7 @@ const STREAMS: ReadonlySet<string> = new Set(['watch', 'snapshot'])
 /** Throws where `given` is no record, has a name that there is not, or a signal that is none. */
 export function checkNames(kind: keyof typeof NAMES, given: object): void {
   const names: Readonly<Record<string, true>> = NAMES[kind]
-  if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw invalid(`${TITLES[kind] ?? `the options of ${kind}`} must be an object, not ${shown(given)}`)
+  if (!isRecord(given)) throw notAnObject(titleOf(kind), given)
   const isOfCall = Object.hasOwn(names, 'timeoutMs')
   for (const [name, value] of Object.entries(given)) {
     // For calls and watches, null means no signal.
@@ -148,9 +157,7 @@ export function checkNames(kind: keyof typeof NAMES, given: object): void {
     if (Object.hasOwn(names, name) || value === undefined || (isOfCall && SHARED.has(name))) continue
     if (STREAMS.has(kind) && (Object.hasOwn(call, name) || SHARED.has(name))) continue
     const known = Object.keys(names).join(', ')
-    throw invalid(
-      `${TITLES[kind] ?? `the options of ${kind}`} cannot have "${name}"; valid names are ${known}`,
-    )
+    throw invalid(`${titleOf(kind)} cannot have "${name}"; valid names are ${known}`)
   }
 }
 
@@ -159,6 +166,8 @@ function checkSignal(given: unknown): void {
   if (given === undefined || typeof (given as AbortSignal | null)?.addEventListener === 'function') return
   throw invalid(`signal must be an AbortSignal, such as controller.signal, not ${shown(given)}`)
 }
+
+const titleOf = (kind: keyof typeof NAMES): string => TITLES[kind] ?? `the options of ${kind}`
 
 const TITLES: Partial<Record<keyof typeof NAMES, string>> = {
   call: 'the options of a call',

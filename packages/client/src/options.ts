@@ -1,5 +1,6 @@
 import type { ChannelOptions } from '@grpc/grpc-js'
 import { LIMITS } from '@kvorum/model'
+import { checkFunction, isOn, textOf } from './arguments.js'
 import { RETRY_DEFAULT, type RetryPolicy } from './backoff.js'
 import { systemClock, type Clock } from './clock.js'
 import { invalid } from './error.js'
@@ -157,8 +158,8 @@ export function settingsOf(options: AnyConnectOptions): Settings {
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? 2_000),
     retry: retryOf(RETRY_DEFAULT, options.retry),
     inFlightMax: positive('inFlightMax', options.inFlightMax ?? LIMITS.pendingRequestsMax / 2),
-    pipelining: (options.pipelining ?? true) && takesSharedMessages(options.channelOptions),
-    clock: options.clock ?? systemClock,
+    pipelining: isOn(options.pipelining ?? true) && takesSharedMessages(options.channelOptions),
+    clock: clockOf(options.clock ?? systemClock),
     logger: loggerOf(options.logger),
   }
 }
@@ -187,10 +188,14 @@ const guarded = (logger: Logger): Logger => ({
   error: (facts, text) => quietly(() => logger.error(facts, text)),
 })
 
+function clockOf(given: Clock): Clock {
+  checkFunction('clock.now', given.now)
+  return given
+}
+
 function checkAuth(auth: AuthOptions): void {
   checkNames('auth', auth)
-  for (const [name, given] of Object.entries(auth))
-    if (typeof given !== 'string') throw invalid(`auth.${name} must be text, not ${shown(given)}`)
+  for (const [name, given] of Object.entries(auth)) textOf(`auth.${name}`, given)
 }
 
 /** The timeout of one call. Zero or less is valid: the call then times out. */

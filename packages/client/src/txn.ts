@@ -1,4 +1,5 @@
 import { pb, type Init } from '@kvorum/protocol'
+import { checkObject } from './arguments.js'
 import { invalid } from './error.js'
 import { bytesOf, ownKeys, requestKeys, type Bytes, type Keys } from './keys.js'
 import { idOf, shown, wholeNumber } from './numbers.js'
@@ -35,6 +36,7 @@ export type Comparison = { readonly keys: Keys; readonly relation: Relation } & 
 
 /** With bytes of its own: what is handed in may change before the transaction is sent. */
 function own(comparison: Comparison): Comparison {
+  checkObject('a comparison', comparison)
   const keys = ownKeys(comparison.keys)
   if (comparison.target !== 'value') return { ...comparison, keys }
   return { ...comparison, keys, operand: bytesOf('a value to compare with', comparison.operand) }

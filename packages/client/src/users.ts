@@ -1,4 +1,5 @@
 import { pb, type Init } from '@kvorum/protocol'
+import { isRecord, textOf } from './arguments.js'
 import { callWith, type Channel } from './channel.js'
 import { invalid } from './error.js'
 import { requestKeys, type Keys } from './keys.js'
@@ -61,15 +62,21 @@ export class Users {
 
   /** Creates a user, then grants each of `roles`. This is not atomic: if a grant fails, the user still exists. */
   async add(name: string, options: AddUserOptions = {}): Promise<void> {
-    if (typeof options !== 'object')
+    if (!isRecord(options))
       throw invalid(`the options of a user must be an object, such as { password }, not ${shown(options)}`)
     const { password, roles = [], ...others } = options
-    if (typeof roles === 'string') throw invalid('roles must be an array of names, not text')
+    if (!Array.isArray(roles)) throw invalid(`roles must be an array of names, not ${shown(roles)}`)
+    // Checked before the user is created.
+    const granted = Array.from(roles, roleName)
     // Sent as the empty password, null would let anybody log in.
     const hasNone = password === undefined || password === null
-    const request = { name, password: hasNone ? '' : passwordOf(password), options: { no_password: hasNone } }
+    const request = {
+      name: userName(name),
+      password: hasNone ? '' : passwordOf(password),
+      options: { no_password: hasNone },
+    }
     await this.#call(METHODS.userAdd, request, 'write', others)
-    for (const role of roles) await this.grant(name, role, others)
+    for (const role of granted) await this.grant(name, role, others)
   }
 
   async list(options: CallOptions = {}): Promise<readonly string[]> {
@@ -78,27 +85,28 @@ export class Users {
 
   /** The roles of a user. */
   async rolesOf(name: string, options: CallOptions = {}): Promise<readonly string[]> {
-    return (await this.#call(METHODS.userGet, { name }, 'read', options)).roles
+    return (await this.#call(METHODS.userGet, { name: userName(name) }, 'read', options)).roles
   }
 
   async remove(name: string, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.userDelete, { name }, 'write', options)
+    await this.#call(METHODS.userDelete, { name: userName(name) }, 'write', options)
   }
 
   async setPassword(name: string, password: string, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.userChangePassword, { name, password: passwordOf(password) }, 'write', options)
+    const request = { name: userName(name), password: passwordOf(password) }
+    await this.#call(METHODS.userChangePassword, request, 'write', options)
   }
 
   async grant(name: string, role: string, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.userGrantRole, { user: name, role }, 'write', options)
+    await this.#call(METHODS.userGrantRole, { user: userName(name), role: roleName(role) }, 'write', options)
   }
 
   async revoke(name: string, role: string, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.userRevokeRole, { name, role }, 'write', options)
+    await this.#call(METHODS.userRevokeRole, { name: userName(name), role: roleName(role) }, 'write', options)
   }
 
   async addRole(name: string, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.roleAdd, { name }, 'write', options)
+    await this.#call(METHODS.roleAdd, { name: roleName(name) }, 'write', options)
   }
 
   async roles(options: CallOptions = {}): Promise<readonly string[]> {
@@ -107,7 +115,7 @@ export class Users {
 
   /** The permissions of a role. */
   async role(name: string, options: CallOptions = {}): Promise<readonly Permission[]> {
-    const { perm } = await this.#call(METHODS.roleGet, { role: name }, 'read', options)
+    const { perm } = await this.#call(METHODS.roleGet, { role: roleName(name) }, 'read', options)
     return perm.map(({ permType, key, range_end: end }) => ({
       access: accessOf(permType),
       key: new Uint8Array(key),
@@ -116,18 +124,19 @@ export class Users {
   }
 
   async removeRole(name: string, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.roleDelete, { role: name }, 'write', options)
+    await this.#call(METHODS.roleDelete, { role: roleName(name) }, 'write', options)
   }
 
   /** Grants a role access to `keys`. */
   async allow(role: string, access: Access, keys: Keys, options: CallOptions = {}): Promise<void> {
     const perm = { permType: oneOf('access', ACCESS, access), ...requestKeys(keys) }
-    await this.#call(METHODS.roleGrantPermission, { name: role, perm }, 'write', options)
+    await this.#call(METHODS.roleGrantPermission, { name: roleName(role), perm }, 'write', options)
   }
 
   /** Revokes a permission from a role. `keys` must match the granted range exactly; a subset cannot be revoked. */
   async forbid(role: string, keys: Keys, options: CallOptions = {}): Promise<void> {
-    await this.#call(METHODS.roleRevokePermission, { role, ...requestKeys(keys) }, 'write', options)
+    const request = { role: roleName(role), ...requestKeys(keys) }
+    await this.#call(METHODS.roleRevokePermission, request, 'write', options)
   }
 
   #call<Request, Response>(
@@ -141,6 +150,9 @@ export class Users {
 }
 
 /** A missing one would be sent as the empty one, which locks the user out. */
+const userName = (given: string): string => textOf('the name of a user', given)
+const roleName = (given: string): string => textOf('the name of a role', given)
+
 function passwordOf(given: string): string {
   if (typeof given === 'string') return given
   // `shown` would put a numeric password into the message.

@@ -1,3 +1,4 @@
+import { checkFunction } from './arguments.js'
 import { checkCodec, decoded, type Codec } from './codecs.js'
 import type { Entry } from './entry.js'
 import { ownBytes, ownKeys, type Bytes, type Keys } from './keys.js'
@@ -44,11 +45,12 @@ export class Values<Value> {
    * first, `change` is called again. It receives null if the key does not exist, and can return null to delete it. Like
    * a plain `put`, this detaches the key from its lease. `change` may be async.
    */
-  update(
+  async update(
     key: Bytes,
     change: (value: Value | null) => Value | null | Promise<Value | null>,
     options: CallOptions = {},
   ): Promise<Value | null> {
+    checkFunction('the change of update', change)
     const own = ownBytes(key)
     return this.#db.transact(async tx => {
       const entry = await tx.get(own)

@@ -1,5 +1,6 @@
 import { pb, type Init } from '@kvorum/protocol'
 import { backoffMs } from './backoff.js'
+import { isOn } from './arguments.js'
 import { BoundedQueue } from './boundedQueue.js'
 import { isServiceError } from './classify.js'
 import { sleep } from './clock.js'
@@ -105,7 +106,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     this.#tellsProgress = options.progress === true
     this.#create = {
       ...requestKeys(keys),
-      prev_kv: options.prevKv ?? false,
+      prev_kv: isOn(options.prevKv),
       // Otherwise a watch of quiet keys would resume from its last event, which may have been compacted long ago.
       progress_notify: true,
       filters: options.only === undefined ? [] : [oneOf('only', FILTER, options.only)],

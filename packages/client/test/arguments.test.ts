@@ -109,6 +109,23 @@ t.test('what would mean something else is refused before anything is sent', asyn
     [() => db.users.add('ann', { password: 1234 as never }), /a password must be text, not a number/],
     [() => db.users.setPassword('ann', undefined as never), /a password must be text, not undefined/],
     [() => db.users.setPassword('ann', null as never), /a password must be text, not null/],
+    [
+      () => db.users.add('ann', { roles: ['app', 5 as never] }),
+      /the name of a role must be text, not the number 5/,
+    ],
+    [() => db.users.remove(undefined as never), /the name of a user must be text, not undefined/],
+    [() => js.disarm({ timeoutMs: 5 }), /the memberId of an alarm must be a bigint, not undefined/],
+    [() => js.disarm({ memberId: 1n, kind: 'NOSPACE' }), /must be one of noSpace, corrupt, not "NOSPACE"/],
+    [() => js.revisionAt(null), /the time must be a valid Date/],
+    [() => js.campaign('e'), /the value of a candidate must be text or a Uint8Array, not undefined/],
+    [
+      () => js.register('s', { address: 'a:1' }, { check: { kind: 'tcp', intervalMs: 5 } }),
+      /the options of check cannot have "intervalMs"/,
+    ],
+    [
+      () => js.register('s', { address: 'a:1', metadata: { id: 1n } }),
+      /the metadata of an instance cannot be serialized as JSON/,
+    ],
     [() => js.fenced(Promise.resolve()), /fenced needs a lock.*await is missing/],
     [() => js.fenced(undefined), /fenced needs a lock.*not undefined/],
     [() => js.values(json), /values needs a codec, such as json\(\).*not a function/],
@@ -257,7 +274,16 @@ t.test('a value that is no JSON makes a typed put reject', async t => {
   t.teardown(() => db.close())
   const circle: unknown[] = []
   circle.push(circle)
-  for (const value of [undefined, { lease: 1n }, circle, Promise.resolve(1), new Map([[1, 2]]), new Set([1])])
+  for (const value of [
+    undefined,
+    NaN,
+    -Infinity,
+    { lease: 1n },
+    circle,
+    Promise.resolve(1),
+    new Map([[1, 2]]),
+    new Set([1]),
+  ])
     await t.rejects(db.values(json()).put('k', value), {
       code: 'ERR_KV_INVALID_ARGUMENT',
       message: /as JSON/,
@@ -273,4 +299,31 @@ t.test('a user whose password is null gets none, and not the empty one', async t
   server.unary('etcdserverpb.Auth/UserAdd', ({ options }) => (hasNone.push(options?.no_password), { header }))
   for (const password of [null, undefined, '', 'hers']) await db.users.add('ann', { password } as object)
   t.same(hasNone, [true, true, false, false])
+})
+
+t.test('text that says no turns a switch off, and any other truthy value turns it on', async t => {
+  const server = await FakeServer.start(t)
+  const db = await connect({ endpoints: server.endpoint })
+  t.teardown(() => db.close())
+  const js = loose(db)
+  let sent: boolean[] = []
+  const keep = (...switches: boolean[]) => (sent.push(...switches), { header })
+  server.unary(RANGE, asked => keep(asked.serializable, asked.keys_only, asked.count_only))
+  server.unary(PUT, asked => keep(asked.prev_kv, asked.ignore_value, asked.ignore_lease))
+  server.unary(DELETE, asked => keep(asked.prev_kv))
+  server.unary('etcdserverpb.KV/Compact', asked => keep(asked.physical))
+  server.unary('etcdserverpb.Cluster/MemberAdd', asked => ({ ...keep(asked.isLearner), member: { ID: 1n } }))
+  for (const [expected, spellings] of [
+    [false, ['false', 'FALSE', ' no', 'off', '0', '', 0, null]],
+    [true, ['true', 'yes', '1', 1]],
+  ] as const)
+    for (const given of spellings) {
+      sent = []
+      await js.range('k', { serializable: given, keysOnly: given, countOnly: given })
+      await js.put('k', '', { prevKv: given, keepValue: given, keepLease: given })
+      await js.delete('k', { prevKv: given })
+      await js.compact(1, { physical: given })
+      await js.addMember(['http://127.0.0.1:1'], { learner: given })
+      t.same(sent, Array(9).fill(expected), JSON.stringify(given))
+    }
 })

@@ -87,7 +87,9 @@ export async function campaign(
   options: Omit<PlaceOptions, 'value'>,
 ): Promise<Leadership> {
   const folder = folderOf('the name of an election', name)
-  const { key, revision, lease } = await inTurn(db, folder, { ...options, value }, 1)
+  checkNames('lock', options)
+  const published = bytesOf('the value of a candidate', value)
+  const { key, revision, lease } = await inTurn(db, folder, { ...options, value: published }, 1)
   return acquiredIn(db, new Leadership(db, key, revision, lease))
 }
 

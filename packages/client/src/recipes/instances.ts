@@ -5,6 +5,7 @@ import { KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import { linkSignals } from '../linkedSignal.js'
+import { checkNames } from '../optionNames.js'
 import { folderOf } from './place.js'
 import { viewOf, type ViewOptions } from './view.js'
 
@@ -30,6 +31,7 @@ export async function* instancesOf(
   service: Bytes,
   options: ViewOptions,
 ): AsyncGenerator<readonly Instance[], void, undefined> {
+  checkNames('view', options)
   const plain = folderOf('the name of a service', service)
   const folders = [plain, concatBytes(utf8(SERVICES), plain)]
   // A view keeps the entries that have not changed, so each is decoded once.

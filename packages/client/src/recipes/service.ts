@@ -13,8 +13,10 @@ import {
   type ServiceCheck,
   type ServiceInstance,
 } from '@kvorum/model'
+import { checkObject, textOf } from '../arguments.js'
 import { backoffMs } from '../backoff.js'
 import { newId, sleep } from '../clock.js'
+import { asJson } from '../codecs.js'
 import { invalid, isClosedError, KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
@@ -211,13 +213,15 @@ export async function register(
   db: Keyspace,
   service: Bytes,
   instance: Instance,
-  { isPart, ...options }: RegisterOptions & { readonly isPart: boolean },
+  options: RegisterOptions,
+  isPart: boolean,
 ): Promise<Registration> {
   checkNames('register', options)
+  if (options.check !== undefined) checkNames('check', options.check)
   const check = options.check === undefined ? undefined : wholeCheck(options.check)
   instanceFor(instance, check)
   const folder = folderOf('the name of a service', service)
-  const id = utf8(options.id ?? newId(db.clock))
+  const id = utf8(textOf('id', options.id ?? newId(db.clock)))
   const { ttl } = options
   const about = { ...(ttl !== undefined && { ttl }), check }
   if (check === undefined) return new Registration(db, concatBytes(folder, id), instance, about).begin()
@@ -233,10 +237,9 @@ const copyOf = (instance: Instance): Instance =>
   JSON.parse(JSON.stringify(instanceFor(instance, undefined))) as Instance
 
 /** The instance in its stored form. Throws if it is invalid. */
-function instanceFor(
-  { address, metadata, weight, zone, tags }: Instance,
-  check: ServiceCheck | undefined,
-): ServiceInstance {
+function instanceFor(given: Instance, check: ServiceCheck | undefined): ServiceInstance {
+  checkObject('an instance', given)
+  const { address, metadata, weight, zone, tags } = given
   const instance = {
     address,
     metadata,
@@ -245,10 +248,13 @@ function instanceFor(
     ...(tags !== undefined && { tags }),
     ...(check !== undefined && { check }),
   }
-  const isLarge = check !== undefined && encodeInstance(instance).length > LIMITS.serviceBytesMax
-  const problem = isLarge
-    ? `with a check, its data must not exceed ${LIMITS.serviceBytesMax} bytes`
-    : instanceProblem(instance)
+  const problem = instanceProblem(instance) ?? sizeProblem(instance)
   if (problem !== null) throw invalid(`a server cannot be registered: ${problem}`)
   return instance
+}
+
+function sizeProblem(instance: ServiceInstance): string | null {
+  const { length } = asJson('the metadata of an instance', () => encodeInstance(instance))
+  const isLarge = instance.check !== undefined && length > LIMITS.serviceBytesMax
+  return isLarge ? `with a check, its data must not exceed ${LIMITS.serviceBytesMax} bytes` : null
 }

@@ -1,5 +1,6 @@
 import { EMPTY, toKeyString } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
+import { checkFunction } from '../arguments.js'
 import { backoffMs } from '../backoff.js'
 import { sleep } from '../clock.js'
 import { Entry } from '../entry.js'
@@ -128,6 +129,7 @@ export async function transact<Result>(
   work: (tx: Transaction) => Promise<Result>,
   options: CallOptions,
 ): Promise<Result> {
+  checkFunction('the work of transact', work)
   checkNames('call', options)
   options.signal?.throwIfAborted()
   let turn: Turn | null = null

@@ -2,6 +2,7 @@ import { channelCredentials, tlsChannelOptions, tlsOf } from '../credentials.js'
 import { Endpoint, OwnTarget, parseEndpoint, type Target } from '../endpoint.js'
 import { Endpoints } from '../endpoints.js'
 import { invalid } from '../error.js'
+import { shown } from '../numbers.js'
 import type { OwnServer } from '../ownCalls.js'
 import type { AnyConnectOptions, Settings } from '../options.js'
 import { Discovery } from './discovery.js'
@@ -33,6 +34,7 @@ export function openEndpoints(
 ): Endpoints {
   const { endpoints = [], strategy = 'roundRobin', discovery } = options
   const texts = typeof endpoints === 'string' ? endpoints.split(',') : endpoints
+  if (!Array.isArray(texts)) throw invalid(`endpoints must be text or an array, not ${shown(texts)}`)
   if (texts.length === 0 && discovery?.srv === undefined) throw invalid('no endpoints')
   const given = texts.map((endpoint): Found => ({ endpoint, weight: null }))
   const opened = openerOf(options, settings)
