@@ -1,14 +1,8 @@
 import { rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { KvorumError, type AuthOptions, type Logger } from '@kvorum/client'
-import {
-  checkLogger,
-  checkNames,
-  configOf,
-  EmbeddedNode,
-  temporaryFolder,
-  type Flags,
-} from './embeddedNode.js'
+import { checkLogger, checkNames, EmbeddedNode, temporaryFolder } from './embeddedNode.js'
+import { checkDirectory, checkFlags, configOf, type Flags } from './flags.js'
 import { MemoryNetwork } from './memoryNetwork.js'
 
 export interface ClusterOptions {
@@ -96,6 +90,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
   checkNames('startCluster', options, ['nodes', 'directory', 'flags', 'logger', 'auth'])
   const { nodes: count = 3, flags = {}, logger } = options
   checkLogger(logger)
+  checkFlags(flags)
+  if (options.directory !== undefined) checkDirectory(options.directory)
   if (!Number.isInteger(count) || count < 1)
     throw new KvorumError(
       'ERR_KV_INVALID_ARGUMENT',

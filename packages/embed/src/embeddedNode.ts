@@ -1,26 +1,21 @@
-import { mkdtempSync, readFileSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { inspect } from 'node:util'
 import { KvorumClient, KvorumError, type AuthOptions, type Logger } from '@kvorum/client'
 import { unknownOption } from '@kvorum/model'
 import {
   createClusterNode,
-  loadConfig,
   startServer,
-  type FlagName,
   type RunningServer,
   type Logger as ServerLogger,
   type ServerConfig,
   SILENT,
 } from '@kvorum/server'
+import { checkFlags, configOf, type Flags } from './flags.js'
 import { MemoryNetwork } from './memoryNetwork.js'
-
-/** Flags of `kvorum server`, keyed by name without the leading dashes. */
-export type Flags = Readonly<Record<string, string | number | boolean>>
 
 export interface NodeOptions {
   /**
@@ -220,65 +215,6 @@ const serverLogger = (logger: Logger): ServerLogger => ({
 })
 
 /**
- * What a server would make of the flags, but that it listens nowhere by itself.
- * @internal
- */
-export function configOf(flags: Flags): ServerConfig {
-  checkFileIsAlone(flags)
-  if ('data-dir' in flags) checkDirectory(flags['data-dir'])
-  checkValues(flags)
-  const outcome = loadConfig({
-    argv: Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
-    environment: {},
-    readFile: path => readFileSync(path),
-    relativeTo: process.cwd(),
-  })
-  if (outcome.kind !== 'run')
-    throw new KvorumError(
-      'ERR_KV_INVALID_ARGUMENT',
-      outcome.kind === 'refuse' ? outcome.reason : outcome.text,
-    )
-  const { config, given } = outcome
-  const isSet = (name: FlagName): boolean => name in flags || given.includes(name)
-  return {
-    ...config,
-    // Its default is relative.
-    dataDir: resolve(config.dataDir),
-    listenClient: isSet('listen-client-urls') ? config.listenClient : [],
-    listenPeer: isSet('listen-peer-urls') ? config.listenPeer : [],
-    // Without a port, its peers are in this process.
-    plainPeerUrls: isSet('listen-peer-urls') ? config.plainPeerUrls : [],
-  }
-}
-
-/** Flags become text, so the data would go to a directory named "undefined", "null" or "file:". */
-function checkDirectory(given: unknown): void {
-  if (given !== undefined && typeof given !== 'object') return
-  const shown = given instanceof URL ? 'a URL; convert it with fileURLToPath' : inspect(given)
-  throw new KvorumError('ERR_KV_INVALID_ARGUMENT', `the data directory must be a path as text, not ${shown}`)
-}
-
-/** An environment variable that is not set would otherwise put the log or the backups in a directory named "undefined". */
-function checkValues(flags: Flags): void {
-  for (const [name, value] of Object.entries<unknown>(flags))
-    if (value === undefined || value === null)
-      throw new KvorumError(
-        'ERR_KV_INVALID_ARGUMENT',
-        `the flag ${name} is ${value}; leave it out to use its default`,
-      )
-}
-
-/** A server only warns about such flags. A program would not notice that its data goes to another directory. */
-function checkFileIsAlone(flags: Flags): void {
-  const ignored = Object.keys(flags).filter(name => name !== 'config-file')
-  if (!('config-file' in flags) || ignored.length === 0) return
-  throw new KvorumError(
-    'ERR_KV_INVALID_ARGUMENT',
-    `a config-file replaces all other settings, so ${ignored.join(', ')} would be ignored; use only the file, or only flags`,
-  )
-}
-
-/**
  * With a misspelt directory option, the data would go to a temporary directory and be deleted.
  * @internal
  */
@@ -299,6 +235,7 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   checkNames('startNode', options, ['dataDir', 'flags', 'logger', 'auth'])
   const { flags = {}, logger, dataDir } = options
   checkLogger(logger)
+  checkFlags(flags)
   const config = configOf({ ...flags, ...(dataDir === undefined ? {} : { 'data-dir': dataDir }) })
   const isTold = dataDir !== undefined || 'data-dir' in flags || 'config-file' in flags
   if (isTold) return new EmbeddedNode(config, options, new MemoryNetwork(), null).start()

@@ -234,7 +234,19 @@ t.test('a data directory that is not text is refused', async t => {
     const closed = startNode(options).then(node => node.close())
     await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message })
   }
+  for (const wrong of [pathToFileURL('data'), null, true]) {
+    const closed = startCluster({ directory: wrong } as object).then(cluster => cluster.close())
+    await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message: /must be a path as text/ })
+  }
   process.chdir(before)
+})
+
+t.test('flags that are not an object are refused', async t => {
+  for (const flags of [null, '--name=a', ['--name=a']])
+    for (const start of [startNode, startCluster]) {
+      const closed = start({ flags } as object).then(started => started.close())
+      await t.rejects(closed, { code: 'ERR_KV_INVALID_ARGUMENT', message: /flags must be an object/ })
+    }
 })
 
 t.test('a flag without a value is refused, and not taken for the text "undefined"', async t => {
