@@ -12,11 +12,15 @@ const FEW_KEYS = 10
 const GROWTH = 4
 const ZERO = Uint8Array.of(0)
 
-/** The keys of a range in their order, a page at a time, all as of one revision; 0: the newest. Only the first has a count. */
+/**
+ * The keys of a range in their order, a page at a time, all as of one revision; 0: the newest. Only the first page has a
+ * count, for which the server visits the whole range, and none if `counts` is false.
+ */
 export async function* pagesOf(
   connection: Connection,
   { key, range_end }: RequestedRange,
   asOf = 0,
+  { counts = true } = {},
 ): AsyncGenerator<pb.RangeResponse, void, undefined> {
   const isOne = range_end.length === 0
   for (let [from, revision, limit] = [key, asOf, FEW_KEYS]; ;) {
@@ -25,7 +29,7 @@ export async function* pagesOf(
       range_end,
       revision,
       limit,
-      skip_count: from !== key,
+      skip_count: !counts || from !== key,
     })
     yield page
     if (!page.more || isOne) return

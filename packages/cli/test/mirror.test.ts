@@ -139,3 +139,31 @@ t.test('a mirror starts, with a warning, if it cannot tell whether the clusters 
   t.match(err(), /Could not check that the destination is another cluster \(permission denied\)/)
   t.equal(calls.at(-1)?.name, 'watch')
 })
+
+t.test('large values are copied over a link that is too slow for a hundred of them at once', async t => {
+  const stored = Array.from({ length: 100 }, (_, i) => ({
+    key: Buffer.from(`a${100 + i}`),
+    value: Buffer.alloc(256 * 1024),
+  }))
+  for (const flags of [[], ['--name=m']]) {
+    const { io, err } = record()
+    const copied = new Set<string>()
+    const read = ({ key, limit = 0 }: pb.RangeRequest): object => {
+      const rest = stored.filter(kv => Buffer.compare(kv.key, key) >= 0)
+      if (Math.min(limit, rest.length) > 20) throw new KvorumError('ERR_KV_DEADLINE_EXCEEDED', 'too slow')
+      return { header: { revision: 7 }, kvs: rest.slice(0, limit), more: rest.length > limit }
+    }
+    const connect: typeof io.connect = async options => {
+      const connection = await io.connect(options)
+      const call = async (name: typeof RANGE, request: pb.RangeRequest & pb.TxnRequest): Promise<object> => {
+        if (options.endpoints[0] === 'source:1' && name === RANGE) return read(request)
+        if (!name.endsWith('Txn')) return connection.call(name, request)
+        for (const op of request.success) copied.add(Buffer.from(op.request_put!.key).toString())
+        return { succeeded: true }
+      }
+      return { ...connection, call } as Connection
+    }
+    await run({ ...io, connect }, ['make-mirror', 'there:1', '--endpoints=source:1', ...flags])
+    t.equal(stored.filter(({ key }) => copied.has(key.toString())).length, 100, err())
+  }
+})

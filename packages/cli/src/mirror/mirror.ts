@@ -1,7 +1,7 @@
-import { concatBytes } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import type { RequestedRange } from '../keyRange.js'
+import { pagesOf } from '../pages.js'
 import { isPassing } from '../passing.js'
 import type { WriteCheck } from './ownSource.js'
 
@@ -17,9 +17,7 @@ export interface MirrorPlan {
 
 type Op = Init<pb.RequestOp>
 
-const PAGE_KEYS = 100
 export const TXN_BYTES_MAX = 1024 * 1024
-const ZERO = Uint8Array.of(0)
 
 /**
  * Copies keys into another cluster and goes on with every change, in the order of the revisions; what changed at one
@@ -63,20 +61,16 @@ async function copyAll(
   { range, target }: MirrorPlan,
   write: (ops: readonly Op[], total: number | null) => Promise<void>,
 ): Promise<number> {
-  let { key } = range
   let [revision, total] = [0, 0]
-  for (;;) {
-    const request = { key, range_end: range.range_end, revision, limit: PAGE_KEYS, skip_count: total > 0 }
-    const page = await source.call('etcdserverpb.KV/Range', request)
+  for await (const page of pagesOf(source, range)) {
     revision ||= page.header?.revision ?? 0
     total ||= page.count
     await write(
       page.kvs.map(kv => ({ request_put: { key: target(kv.key), value: kv.value } })),
       total,
     )
-    if (!page.more) return revision
-    key = concatBytes(page.kvs.at(-1)!.key, ZERO)
   }
+  return revision
 }
 
 export const opOf = ({ type, kv }: pb.Event, { target }: MirrorPlan): Op => {

@@ -1,13 +1,12 @@
-import { compareBytes, concatBytes, utf8 } from '@kvorum/model'
+import { compareBytes, utf8 } from '@kvorum/model'
 import type { Init, pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import type { RequestedRange } from '../keyRange.js'
+import { pagesOf } from '../pages.js'
 import { POSITIONS } from './position.js'
 
 type Op = Init<pb.RequestOp>
 
-const PAGE_KEYS = 100
-const ZERO = Uint8Array.of(0)
 const OWN = utf8(POSITIONS)
 
 export interface Side {
@@ -49,19 +48,8 @@ export const isCopied = (target: Uint8Array): boolean => target.length > 0 && !i
 async function* pairsOf(
   { connection, range }: Side,
   revision: number,
-  counts: (key: Uint8Array) => boolean,
+  isWanted: (key: Uint8Array) => boolean,
 ): AsyncGenerator<pb.KeyValue, void, undefined> {
-  for (let [key, at] = [range.key, revision]; ;) {
-    const page = await connection.call('etcdserverpb.KV/Range', {
-      key,
-      range_end: range.range_end,
-      revision: at,
-      limit: PAGE_KEYS,
-      skip_count: true,
-    })
-    yield* page.kvs.filter(kv => counts(kv.key))
-    if (!page.more) return
-    at ||= page.header?.revision ?? 0
-    key = concatBytes(page.kvs.at(-1)!.key, ZERO)
-  }
+  for await (const page of pagesOf(connection, range, revision, { counts: false }))
+    yield* page.kvs.filter(kv => isWanted(kv.key))
 }
