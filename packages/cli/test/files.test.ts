@@ -83,6 +83,13 @@ t.test('data directories', async t => {
   })
 })
 
+t.test('--split-keys ignores spaces around a key, as --initial-split-keys does', async t => {
+  const file = snapshotFile(t)
+  const own = join(dirname(file), 'n1')
+  t.equal((await play('snapshot', 'restore', file, '--data-dir', own, '--split-keys=g, p q ,')).status, 0)
+  t.strictSame(JSON.parse(readFileSync(join(own, 'store-0', 'splits.json'), 'utf8')), ['g', 'p q'])
+})
+
 t.test('backup --keep 6M is refused: it may mean months', async t => {
   const { status, err } = await play('backup', join(t.testdir(), 'backup'), '--keep', '6M')
   t.equal(status, 1)

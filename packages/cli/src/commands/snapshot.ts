@@ -161,7 +161,10 @@ export const SPLIT_KEYS_FLAG = {
 } as const
 
 export const splitKeysIn = (flags: FlagValues<typeof SPLIT_KEYS_FLAG>): readonly string[] =>
-  flags['split-keys'].split(',').filter(key => key !== '')
+  flags['split-keys']
+    .split(',')
+    .map(key => key.trim())
+    .filter(key => key !== '')
 
 const RESTORE_FLAGS = {
   ...RESTORE_SETTINGS,
