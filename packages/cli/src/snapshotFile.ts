@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
+import { existsSync, statSync } from 'node:fs'
 import { open, rename, rm, type FileHandle } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { pb } from '@kvorum/protocol'
 
 const HASH_BYTES = 32
@@ -38,6 +39,8 @@ export async function saveSnapshot(
   told: Told = () => undefined,
   writerOn: (handle: FileHandle) => Writer = plainWriter,
 ): Promise<SavedSnapshot> {
+  if (existsSync(file) && statSync(file).isDirectory())
+    throw new Error(`${file} is a directory; name a file, such as ${join(file, 'snapshot.db')}`)
   const part = `${file}.part`
   const handle = await create(part)
   try {

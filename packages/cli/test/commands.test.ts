@@ -452,6 +452,13 @@ t.test('snapshot save keeps a file only when its hash is right', async t => {
   t.same(readdirSync(directory), ['saved.db'])
 })
 
+t.test('snapshot save to a directory is refused before anything is fetched', async t => {
+  const directory = t.testdir()
+  const { io, err } = record({ snapshot: [] })
+  t.equal(await run(io, ['snapshot', 'save', directory]), 5)
+  t.match(err(), `${directory} is a directory; name a file, such as ${join(directory, 'snapshot.db')}`)
+})
+
 t.test('snapshot restore takes a raised revision only together with a compaction', async t => {
   const asked = record()
   t.equal(await run(asked.io, ['snapshot', 'restore', 'x.db', '--bump-revision=5']), 128)
