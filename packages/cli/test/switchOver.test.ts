@@ -125,3 +125,28 @@ t.test('a retry after a lost connection gets only the rest of --catch-up-timeout
   )
   t.ok(clock > 10_000 && clock < 15_000, `it gave up at ${clock} ms on the test's clock`)
 })
+
+/** What is said about a destination with these shards and this revision, whose source is an etcd at revision 7. */
+async function refusalOf(shards: readonly object[], revision: number): Promise<string> {
+  const source = record({
+    answers: {
+      'kvorum.v1.Shard/List': new KvorumError('ERR_KV_UNIMPLEMENTED', 'unknown service'),
+      'etcdserverpb.KV/Range': { header: { cluster_id: '1', revision: 7 } },
+    },
+  })
+  const { io, err } = record({
+    answers: {
+      'kvorum.v1.Shard/List': { shards },
+      'etcdserverpb.KV/Range': { header: { cluster_id: '2', revision } },
+    },
+  })
+  const connect: Io['connect'] = options =>
+    (options.endpoints[0] === 'source:1' ? source.io : io).connect(options)
+  await run({ ...io, connect, pause: () => nextTurn() }, ['switch-over', 'there:1', '--endpoints=source:1'])
+  return err()
+}
+
+t.test('the advice for a destination that skips revisions names the flags of a restore', async t => {
+  t.match(await refusalOf([{}, {}], 7), 'Restore it without --split-keys and --replicas')
+  t.match(await refusalOf([{}], 10_001), /ahead of the source.*after a split or with --replicas/s)
+})

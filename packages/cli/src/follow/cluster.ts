@@ -50,8 +50,7 @@ export async function checkClusters(pair: Pair): Promise<void> {
 
 const ADVICE: Pair<string> = {
   source: 'Move it with a snapshot, or copy its keys with kvorum make-mirror.',
-  destination:
-    'Restore it without --initial-split-keys and --replicas; you can split it after the switch-over.',
+  destination: 'Restore it without --split-keys and --replicas; you can split it after the switch-over.',
 }
 
 /** Compacts the destination as far as the source is compacted, but not beyond `copied`. */

@@ -12,7 +12,7 @@ export const diverged = (what: string): Error =>
   new Error(
     `the destination is not a copy of the source: ${what}.\n` +
       'Another client wrote to it, a lease expired there while kvorum follow was not running, or it was not restored ' +
-      `from this source.\n${START_OVER}`,
+      `from this source. A cluster also skips revisions after a split or with --replicas, and then cannot be kept equal.\n${START_OVER}`,
   )
 
 export const hasCode = (error: unknown, ...codes: readonly KvorumErrorCode[]): error is KvorumError =>
