@@ -1,5 +1,5 @@
 import { constants, existsSync } from 'node:fs'
-import { access, cp, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises'
+import { access, cp, mkdir, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import {
@@ -11,6 +11,7 @@ import {
   type Engine,
   type StateEngine,
 } from '@kvorum/storage'
+import { withScratchFolder } from '../scratchFolder.js'
 import { SnapshotError } from '../snapshot/sourceFile.js'
 import { openStoredLog, storeIn, type StoredLog } from './storedLog.js'
 
@@ -25,28 +26,27 @@ export interface StoppedMember {
 }
 
 /** `work` gets the members, which cannot start meanwhile, and a folder for its own files. Throws SnapshotError. */
-export async function withStoppedMembers<Value>(
+export const withStoppedMembers = <Value>(
   directories: readonly string[],
   keyFile: string,
   work: (members: readonly StoppedMember[], scratch: string) => Promise<Value>,
-): Promise<Value> {
-  const scratch = await mkdtemp(join(tmpdir(), 'kvorum-offline-'))
-  const opened: Opened = []
-  try {
-    const members: StoppedMember[] = []
-    for (const [at, directory] of directories.entries())
-      members.push(await openMember(directory, keyFile, join(scratch, String(at)), opened))
-    return await work(members, scratch)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
-    throw new SnapshotError(
-      `The disk is full. A copy of the data is made in ${tmpdir()}; TMPDIR names another folder.`,
-    )
-  } finally {
-    await Promise.allSettled(opened.map(each => each.close()))
-    await rm(scratch, { recursive: true, force: true })
-  }
-}
+): Promise<Value> =>
+  withScratchFolder('kvorum-offline-', async scratch => {
+    const opened: Opened = []
+    try {
+      const members: StoppedMember[] = []
+      for (const [at, directory] of directories.entries())
+        members.push(await openMember(directory, keyFile, join(scratch, String(at)), opened))
+      return await work(members, scratch)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
+      throw new SnapshotError(
+        `The disk is full. A copy of the data is made in ${tmpdir()}; TMPDIR names another folder.`,
+      )
+    } finally {
+      await Promise.allSettled(opened.map(each => each.close()))
+    }
+  })
 
 type Opened = { close(): Promise<void> }[]
 

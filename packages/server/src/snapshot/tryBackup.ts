@@ -1,8 +1,7 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { BackupError, chainTo, firstTime, piecesIn, type Piece, type Place } from '@kvorum/backup'
 import { loadConfig } from '../config/load.js'
+import { withScratchFolder } from '../scratchFolder.js'
 import { openPiece } from './backupOrigin.js'
 import { restoreSnapshot } from './restore.js'
 import { mastersIn, SnapshotError } from './sourceFile.js'
@@ -34,8 +33,7 @@ export async function tryBackup(
 
 async function restoreForAMoment(place: Place, newest: Piece | undefined, keyFile: string): Promise<void> {
   if (newest === undefined) throw new BackupError(`There is no backup in ${place.name}.`)
-  const folder = await mkdtemp(join(tmpdir(), 'kvorum-verify-'))
-  try {
+  await withScratchFolder('kvorum-verify-', async folder => {
     const argv = [`--data-dir=${join(folder, 'data')}`, `--encryption-key-file=${keyFile}`]
     const loaded = loadConfig({ argv, environment: {}, readFile: () => '' })
     if (loaded.kind !== 'run')
@@ -45,7 +43,5 @@ async function restoreForAMoment(place: Place, newest: Piece | undefined, keyFil
       ...{ file: place.name, backup, config: loaded.config },
       ...{ skipHashCheck: false, bumpRevision: 0 },
     })
-  } finally {
-    await rm(folder, { recursive: true, force: true })
-  }
+  })
 }
