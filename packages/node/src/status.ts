@@ -1,6 +1,7 @@
 import { META_GROUP, type GroupStatus, type NodeStatus, type Revision } from '@kvorum/model'
 import { toldVersion } from '@kvorum/placement'
 import type { Raft } from '@kvorum/raft'
+import { admissionProblem } from './members/identity.js'
 import { highestLevelOf } from './members/levels.js'
 import { isUnchecked } from './state/checking.js'
 import { headerTerm } from './state/headers.js'
@@ -129,7 +130,7 @@ function isBehind(group: Group, { commit }: Raft): boolean {
 
 function problemsOf(state: NodeState): string[] {
   const problems: string[] = []
-  if (!state.admission.admitted) problems.push('not yet accepted by a majority of the other members')
+  if (!state.admission.admitted) problems.push(admissionProblem(state.admission))
   if (state.draining) problems.push('stopping')
   if (diskRoomLeft(state) === 'behind') problems.push('the disk is full, and has no room for new writes')
   for (const group of state.groups.values()) {

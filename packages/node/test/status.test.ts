@@ -108,6 +108,22 @@ t.test('a new member is ready only when it is listed with its name and version',
   }
 })
 
+t.test('a member of a new cluster says how many members its first start needs', async t => {
+  for (const [nodes, needed] of [
+    [3, 3],
+    [5, 4],
+  ] as const) {
+    const cluster = new MiniCluster({ nodes })
+    const late = cluster.nodes.slice(needed - 1)
+    for (const node of late) node.kill()
+    cluster.run(5_000)
+    const [first] = cluster.nodes as [MiniNode]
+    t.match(problemsAt(first)[0], `first start needs ${needed} of its ${nodes} members`)
+    late[0]!.restart()
+    cluster.until(() => problemsAt(first).length === 0)
+  }
+})
+
 t.test('members stay ready while a replica moves from one to the other', async t => {
   const cluster = threeShards({ nodes: 4, replicas: 3 })
   cluster.ask(cluster.nodes[0]!, put('a', 'v'))

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { SILENT } from '#src/logging.js'
 import { FakeNode } from './fakeNode.js'
 import { dial, running, until, type Running } from './harness.js'
 
@@ -54,4 +55,20 @@ t.test('whoever waits when the server stops is cut off', async t => {
   await server[Symbol.asyncDispose]()
   await until(wire.closed, 'the end of the connection')
   t.equal(wire.heard(), '')
+})
+
+t.test('the warning that there is no leader gives the reason', async t => {
+  const node = new FakeNode()
+  node.leader = 0n
+  const warnings: object[] = []
+  const logger = { ...SILENT, warn: (facts: object) => void warnings.push(facts) }
+  await using _ = await running(['--wait-cluster-ready-timeout=30ms'], {
+    createNode: () => Promise.resolve(node),
+    logger,
+  })
+  await until(() => warnings.some(facts => 'waitedMs' in facts), 'the warning')
+  t.same(
+    warnings.find(facts => 'waitedMs' in facts),
+    { waitedMs: 30, reason: 'no leader is known' },
+  )
 })

@@ -205,9 +205,17 @@ export function considerAdmission(turn: Turn): void {
 
 function isWelcome({ others, welcomedBy }: Admission): boolean {
   if (others === 'any') return welcomedBy.size > 0
-  const needed = others.length === 0 ? 0 : Math.floor(others.length / 2) + 1
-  return others.filter(node => welcomedBy.has(node)).length >= needed
+  return others.filter(node => welcomedBy.has(node)).length >= welcomesNeeded(others)
 }
+
+const welcomesNeeded = ({ length }: readonly NodeId[]): number =>
+  length === 0 ? 0 : Math.floor(length / 2) + 1
+
+/** Why a directory may not vote yet. Operators expect a majority to be enough, so it says how many members are needed. */
+export const admissionProblem = ({ others }: Admission): string =>
+  others === 'any'
+    ? 'not yet accepted by another member'
+    : `not yet accepted by the other members: a cluster's first start needs ${welcomesNeeded(others) + 1} of its ${others.length + 1} members`
 
 export function admissionRecorded(turn: Turn): void {
   const { state } = turn

@@ -36,7 +36,8 @@ export function waitForLeader(
   const timer = setInterval(() => {
     if (isReady()) open()
     else if (--looks <= 0) {
-      logger.warn({ waitedMs: patienceMs }, 'There is no leader yet; clients are served anyway')
+      const [reason] = node.status().problems
+      logger.warn({ waitedMs: patienceMs, reason }, 'There is no leader yet; clients are served anyway')
       open()
     }
   }, LOOK_MS)
