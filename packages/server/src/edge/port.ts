@@ -77,7 +77,8 @@ export class ClientPort implements Port {
     this.#options = options
     this.#listener = new Listener({
       tls,
-      // An HTTP/1.1 client may end its side after the request and still wait for the answer.
+      // As Node's HTTP server expects: it ends a connection itself when the client has ended its side, and sends only the
+      // answers that are ready by then. Waiting for the others would keep the locks and watches of clients that have gone.
       allowHalfOpen: true,
       handshakeMs: options.firstByteMs,
       handshakesMax: options.handshakesMax,
