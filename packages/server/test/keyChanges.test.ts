@@ -56,6 +56,21 @@ t.test('a long poll over a prefix leaves nothing out', async t => {
   t.equal(idle.headers.get('kvorum-revision'), '4')
 })
 
+t.test('a long poll that is behind gets many revisions at once, up to a page', async t => {
+  await using server = await withHistory()
+  const polled = async (prefix: string, after: number) => {
+    const { body } = await ask(server, 'GET', `/${prefix}?prefix&wait&after=${after}`)
+    return [body!.revision, (body!.events as unknown[]).length]
+  }
+  const puts = Array.from({ length: 120 }, (_, at) => ({ op: 'put', key: `x/${at}`, value: '' }))
+  for (let revision = 2; revision <= 11; revision++) await ask(server, 'POST', '', { do: puts })
+  t.strictSame(await polled('x/', 1), [9, 960], 'whole revisions, up to 1000 changes')
+  t.strictSame(await polled('x/', 9), [11, 240])
+  for (const size of [1_200_000, 1, 1, 1_200_000]) await ask(server, 'PUT', '/y/a', 'v'.repeat(size))
+  t.strictSame(await polled('y/', 11), [12, 1], 'the first revision may be larger than a page')
+  t.strictSame(await polled('y/', 12), [14, 2])
+})
+
 t.test('waiting and following from where there is no history', async t => {
   await using server = await withHistory()
   for (const value of ['1', '2', '3']) await ask(server, 'PUT', '/a', value)

@@ -5,7 +5,7 @@ import { described, flag, optional, text, time, whole, type ValuesOf } from './s
 const WAIT_SECONDS = 60
 const WAIT_SECONDS_MAX = 600
 const PAGE_KEYS = 100
-const PAGE_KEYS_MAX = 1000
+export const PAGE_KEYS_MAX = 1000
 const REVISION_MAX = Number.MAX_SAFE_INTEGER
 
 const seconds = whole(1, WAIT_SECONDS_MAX)

@@ -13,7 +13,7 @@ import { rangeFields } from './reads.js'
 
 const RANGE = 'etcdserverpb.KV/Range'
 /** A page holds no more than this, unless its first pair is larger. */
-const PAGE_BYTES = 1024 * 1024
+export const PAGE_BYTES = 1024 * 1024
 
 type PageReader = typeof readRangePage
 
@@ -29,7 +29,7 @@ const rangeCall = (read: PageReader): AnyUnary => ({
   },
 })
 
-const bytesOf = (kvs: readonly KeyValue[]): number =>
+export const bytesOf = (kvs: readonly KeyValue[]): number =>
   kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
 
 /** The node ends a page at the end of a shard: this reads on, at the same revision, while there is room. */

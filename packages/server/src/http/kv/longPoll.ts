@@ -3,6 +3,8 @@ import { emptyAnswer, jsonAnswer, revisionHeader, type Answer } from './answer.j
 import { conditionOf } from './conditions.js'
 import { eventOf } from './entries.js'
 import { beginning, follow, type Stretch } from './follow.js'
+import { PAGE_KEYS_MAX } from './getQuery.js'
+import { bytesOf, PAGE_BYTES } from './listPage.js'
 import type { Exchange } from './operation.js'
 import { problemOf } from './problem.js'
 import { readKey } from './reads.js'
@@ -71,10 +73,20 @@ async function firstNews(exchange: Exchange, stretch: Stretch, seconds: number):
   const { listeners, signal } = exchange
   const over = new AbortController()
   return new Promise(resolve => {
+    let gathered: readonly WatchEvent[] = []
+    let bytes = 0
     const settle = (news: News): void => {
       over.abort()
       listeners.leave(listener)
-      resolve(news)
+      resolve(gathered.length > 0 ? { kind: 'events', events: gathered } : news)
+    }
+    // The node sends each revision on its own. With only one per request, a client that is behind might never catch up.
+    const gather = (events: readonly WatchEvent[]): void => {
+      const answer = (): void => settle({ kind: 'events', events })
+      bytes += bytesOf(events.map(({ kv }) => kv))
+      if (gathered.length === 0) queueMicrotask(answer)
+      else if (gathered.length + events.length > PAGE_KEYS_MAX || bytes > PAGE_BYTES) return answer()
+      gathered = gathered.concat(events)
     }
     const refused = (error: KvError): void => settle({ kind: 'refused', error })
     const gone = (): void => refused(refuse('canceled').error)
@@ -82,7 +94,7 @@ async function firstNews(exchange: Exchange, stretch: Stretch, seconds: number):
     if (!listeners.enter(listener)) return refused(refuse('tooManyRequests').error)
     const follower = {
       begun: () => {},
-      events: (events: readonly WatchEvent[]) => settle({ kind: 'events', events }),
+      events: gather,
       told: (revision: number) => settle({ kind: 'nothing', revision: Math.max(revision, stretch.after) }),
       ended: refused,
     }
