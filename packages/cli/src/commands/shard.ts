@@ -43,7 +43,8 @@ const list = defineRootVerb({
     `Simple output: ${TITLES.join(', ').toLowerCase()}. FROM is inclusive and TO is exclusive;\n` +
     '- is the end of the keyspace. EPOCH is the version of that range, and goes up with each split or merge.\n' +
     'SIZE is the size in bytes of the replica on the member that you asked. If it has none,\n' +
-    'it is what the leader last reported, or 0 if there is no report yet. ? means that the leader did not respond within\n' +
+    'it is what the leader last reported, or 0 if there is no report yet. After a split it is an estimate: each part\n' +
+    'starts with half of the size, wherever the keys are. ? means that the leader did not respond within\n' +
     'two seconds, and "no majority" that too few replicas are reachable. -w json prints more details.',
   flags: NO_FLAGS,
   rest: { least: 0, most: 0 },
