@@ -107,9 +107,31 @@ t.test('a drain names the shard without a majority that holds it up', async t =>
       status: 1,
       err: /^Error: a cannot .* shard 2 has no majority/,
     })
-    t.match(await play('node drain b', refused), { status: 1, err: /add a member first$/ })
+    t.match(await play('node drain b', refused), {
+      status: 1,
+      err:
+        answers === DOWN
+          ? /^Error: no other member .* of b:\nd is down.*\ne is down.*$/
+          : /add a member first$/,
+    })
     t.match(await play('node drain a', answers), { status: 0, err: /^Warning: .* shard 2 has no majority/ })
   }
+})
+
+t.test('a drain names the member that could take the replicas if it were not down', async t => {
+  const text = 'kvorum: no other member can take the replicas: add a member first'
+  const errorWith = async (d: object): Promise<string> => {
+    const { status, err } = await play('node drain b', {
+      [LIST]: { replicas: '3', nodes: [...NODES, { node_id: '13', name: 'd', ...d }], shards: [HEALTHY] },
+      'kvorum.v1.Shard/Drain': new KvorumError('ERR_KV_FAILED_PRECONDITION', text),
+    })
+    t.equal(status, 1)
+    return err
+  }
+  const head = 'Error: no other member can take the replicas of b:\n'
+  t.equal(await errorWith({}), `${head}d is down. Start it, or replace it if it is lost.`)
+  for (const d of [{ connected: true }, { is_learner: true }, { draining: true }])
+    t.equal(await errorWith(d), `Error: ${text}`, `starting it would not help: ${JSON.stringify(d)}`)
 })
 
 t.test('a drain that is refused as unhealthy names the shard without a majority', async t => {

@@ -65,9 +65,37 @@ async function obstacleToDrain(
     : `${nameOf(known, id)} cannot hand over all its replicas while ${noMajorityText(shards)}.\n${TO_RESTORE_MAJORITY}`
 }
 
-/** Neither refusal names a shard. Older servers advise adding a member even if a shard has no majority. */
-const mayLackMajority = (error: unknown): boolean =>
-  error instanceof Error && /unhealthy cluster|no other member can take the replicas/.test(error.message)
+/** Names the members that are down and could take a replica that has no other place. Null: there are none. */
+function targetsDown(known: pb.ListShardsResponse, id: bigint): string | null {
+  const usable = known.nodes.filter(({ draining, is_learner: learner }) => !draining && !learner)
+  const down = known.shards
+    .filter(({ replica_ids: replicas }) => replicas.includes(id))
+    .map(({ replica_ids: replicas }) => usable.filter(node => !replicas.includes(node.node_id)))
+    .filter(targets => targets.every(({ connected }) => !connected))
+    .flat()
+  const lines = [...new Set(down)].map(
+    node => `${nameOf(known, node.node_id)} is down. Start it, or replace it if it is lost.`,
+  )
+  return lines.length === 0
+    ? null
+    : [`no other member can take the replicas of ${nameOf(known, id)}:`, ...lines].join('\n')
+}
+
+/**
+ * The server's refusals name neither a shard nor a member. It advises adding a member even if one only has to be started, and older
+ * servers even if a shard has no majority.
+ */
+async function whyRefused(
+  error: unknown,
+  connection: Connection,
+  known: pb.ListShardsResponse,
+  id: bigint,
+): Promise<string | null> {
+  const text = error instanceof Error ? error.message : ''
+  if (text.includes('unhealthy cluster')) return obstacleToDrain(connection, known, id)
+  if (!text.includes('no other member can take the replicas')) return null
+  return (await obstacleToDrain(connection, known, id)) ?? targetsDown(known, id)
+}
 
 const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Command =>
   defineRootVerb({
@@ -84,9 +112,7 @@ const drainVerb = (verb: 'drain' | 'undrain', summary: string, done: string): Co
       const response = await connection
         .call('kvorum.v1.Shard/Drain', request)
         .catch(async (error: unknown) => {
-          const reason = mayLackMajority(error)
-            ? await obstacleToDrain(connection, known, request.node_id)
-            : null
+          const reason = await whyRefused(error, connection, known, request.node_id)
           throw reason === null ? error : new Error(reason, { cause: error })
         })
       const obstacle = request.undo ? null : await obstacleToDrain(connection, known, request.node_id)
