@@ -1,4 +1,5 @@
 import t from 'tap'
+import { KvorumError } from '@kvorum/client'
 import { run } from '#src/run.js'
 import { pair, record, type Script } from './fakes.js'
 
@@ -37,6 +38,30 @@ t.test('instances are listed with their health', async t => {
     one.calls.map(({ request }) => String((request as { key: Uint8Array }).key)),
     ['services/web/', 'web/'],
   )
+})
+
+t.test('a service is listed from the folders that the user may read', async t => {
+  const listWithout = async (...denied: string[]) => {
+    const { io, out, err } = record({ answers: { [RANGE]: { kvs: [pair('services/web/a', stored({}))] } } })
+    const connect: typeof io.connect = async (...options) => {
+      const connection = await io.connect(...options)
+      const call: typeof connection.call = async (name, request) => {
+        if (denied.includes(String((request as { key: Uint8Array }).key)))
+          throw new KvorumError('ERR_KV_PERMISSION_DENIED', 'etcdserver: permission denied')
+        return connection.call(name, request)
+      }
+      return { ...connection, call }
+    }
+    const status = await run({ ...io, connect }, ['service', 'list', 'web'])
+    return { status, out: out(), err: err() }
+  }
+  for (const folder of ['web/', 'services/web/'])
+    t.strictSame(await listWithout(folder), {
+      status: 0,
+      out: 'web, a, 10.0.0.7:80, healthy, , 1, \n',
+      err: '',
+    })
+  t.match(await listWithout('web/', 'services/web/'), { status: 1, err: /permission denied/ })
 })
 
 t.test('an instance is registered and removed', async t => {

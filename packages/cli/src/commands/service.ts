@@ -1,3 +1,4 @@
+import { KvorumError } from '@kvorum/client'
 import {
   CHECK_DEFAULTS,
   decodeInstance,
@@ -44,6 +45,9 @@ function healthOf({ check, health }: ServiceInstance): string {
 
 const rowsOf = ({ kvs }: pb.RangeResponse): string[][] => kvs.flatMap(rowOf)
 
+const isDenied = (error: unknown): boolean =>
+  error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
+
 const list = defineVerb({
   name: 'service list',
   usage: '[service] [flags]',
@@ -56,7 +60,12 @@ const list = defineVerb({
     const answers: pb.RangeResponse[] = []
     for (const folder of folders) {
       const key = utf8(folder)
-      answers.push(await connection.call(RANGE, { key, range_end: prefixEnd(key)! }))
+      try {
+        answers.push(await connection.call(RANGE, { key, range_end: prefixEnd(key)! }))
+      } catch (error) {
+        // As over HTTP, permission for one of the folders is enough.
+        if (!isDenied(error) || (folder === folders.at(-1) && answers.length === 0)) throw error
+      }
     }
     const kvs = answers.flatMap(answer => answer.kvs)
     return { ...answers.at(-1)!, kvs, count: kvs.length }
