@@ -96,6 +96,7 @@ t.test('a line says what was done, and to what', async t => {
   for (const [rpc, message, about] of [
     ['kvorum.v1.Shard/Drain', { node_id: 11n, undo: false }, { node_id: 'b' }],
     ['kvorum.v1.Shard/Drain', { node_id: 11n, undo: true }, { node_id: 'b', undo: 'true' }],
+    ['kvorum.v1.Shard/Merge', { shard: 2, other: 5 }, { shard: '2', other: '5' }],
     ['etcdserverpb.Maintenance/MoveLeader', { targetID: 11n }, { targetID: 'b' }],
     [
       'etcdserverpb.Maintenance/Alarm',

@@ -96,6 +96,7 @@ const DETAILS: Partial<Record<RpcName, (message: never) => Fields>> = {
     key,
     range_end,
   }),
+  'kvorum.v1.Shard/Merge': ({ other }: { readonly other: number }) => ({ other }),
   'kvorum.v1.Shard/Drain': ({ undo }: { readonly undo: boolean }) => ({ undo }),
 }
 
