@@ -1,5 +1,6 @@
 import { request } from 'node:http'
-import { LIMITS, refuse } from '@kvorum/model'
+import { setTimeout as delay } from 'node:timers/promises'
+import { decodeShardCommand, LIMITS, refuse } from '@kvorum/model'
 import t, { type Test } from 'tap'
 import { dial, running, until } from './harness.js'
 import { ask, compact, withHistory, type Answer } from './keys.js'
@@ -308,6 +309,22 @@ t.test('a write whose lease was not granted in time was not applied', async t =>
   const answer = await ask(server, 'PUT', '/a?ttl=600', 'x')
   t.match(answer, { status: 503, body: { code: 'timeout', outcome: 'notApplied' } })
   t.match((await ask(server, 'PUT', '/a', 'x')).body, { outcome: 'unknown' }, 'unlike one that was sent')
+})
+
+t.test('a write that is held up for longer than its time to live has timed out', async t => {
+  await using server = await withHistory()
+  const { node } = server.server
+  const send = node.request.bind(node)
+  const hasLease = async (): Promise<boolean> =>
+    'leases' in ((await (await fetch(`${server.url}/v3/lease/leases`, { method: 'POST' })).json()) as object)
+  node.request = async (asked, options) => {
+    const isHeld = asked.kind === 'write' && decodeShardCommand(asked.command).kind === 'write'
+    if (isHeld) while (await hasLease()) await delay(50)
+    return send(asked, options)
+  }
+  const answer = await ask(server, 'PUT', '/a?ttl=1', 'x')
+  refused(t, answer, 503, 'timeout', /time to live/)
+  t.equal(answer.headers.get('kvorum-outcome'), 'notApplied')
 })
 
 t.test('a page is filled across shards, and the last one has no cursor', async t => {

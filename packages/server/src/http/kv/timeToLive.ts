@@ -7,6 +7,9 @@ export const TTL = described(
   'Seconds until the written keys expire. Writing a key again without `ttl` removes its expiry.',
 )
 
+const ENDED_FIRST =
+  'The time to live ended before the write could be applied. Send it again; in a session, with a new sequence number.'
+
 /** Writes with a lease of its own where there is a time to live. Where nothing was attached to it, it ends at once. */
 export async function withTtl<Value>(
   calls: Calls,
@@ -19,6 +22,9 @@ export async function withTtl<Value>(
   // Whatever became of the lease, the write was never sent.
   if (!granted.ok) return { ok: false, error: { ...granted.error, outcome: 'notApplied' } }
   const written = await write(granted.value)
+  // The client knows nothing of the lease, and would take "not found" to be about its key.
+  if (!written.ok && written.error.code === 'leaseNotFound')
+    return refuse('timeout', { outcome: written.error.outcome, detail: ENDED_FIRST })
   const isUnused = written.ok ? !hasWritten(written.value) : written.error.outcome === 'notApplied'
   if (isUnused) await calls.ask('etcdserverpb.Lease/LeaseRevoke', { ID: granted.value })
   return written
