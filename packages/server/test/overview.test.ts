@@ -361,3 +361,23 @@ t.test('the report marks a shard that cannot finish its move, for lack of its ol
     [true, true, false, false],
   )
 })
+
+t.test('before the first start of a cluster, the doctor says which member it waits for', async t => {
+  const waiting = { ...WELL, isReady: false, problems: ['not yet accepted by the other members'] }
+  for (const second of [waiting, null]) {
+    const members = [member('1', waiting), member('2', second), member('3', null)].map(each => ({
+      ...each,
+      name: '',
+    }))
+    const found = diagnose(facts(members, { metaVoters: '123'.split('') })).find(
+      ({ member }) => member === '3',
+    )!
+    t.match(found, {
+      code: 'memberSilent',
+      severity: 'critical',
+      text: /http:\/\/3:2380.*first start/,
+      next: /^Start it\./,
+    })
+    t.notMatch(`${found.text} ${found.next}`, /survives|replace|recover/)
+  }
+})

@@ -135,8 +135,20 @@ function margin(facts: Facts): { readonly spare: number; readonly text: string }
   }
 }
 
+/** Members get their names through the log, so none has one until the cluster has had a leader. */
+const awaitsFirstStart = ({ members }: Facts): boolean => members.every(({ name }) => name === '')
+
 function silent(member: MemberOverview, facts: Facts): About[] {
   if (isRunning(member, facts)) return []
+  if (awaitsFirstStart(facts))
+    return [
+      {
+        code: 'memberSilent',
+        severity: 'critical',
+        text: `It does not answer at ${member.peerUrls.join(', ')}: ${member.silence}. The cluster is waiting for its first start.`,
+        next: 'Start it. If it is running, check its log, the network, and that all members have the same --initial-cluster and --initial-cluster-token',
+      },
+    ]
   if (isUnstarted(member, facts))
     return warning(
       'memberSilent',
