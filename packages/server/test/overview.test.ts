@@ -381,3 +381,12 @@ t.test('before the first start of a cluster, the doctor says which member it wai
     t.notMatch(`${found.text} ${found.next}`, /survives|replace|recover/)
   }
 })
+
+t.test('the doctor allows for a silent member that runs, but cannot connect', async t => {
+  for (const last of [
+    member('3', null),
+    { ...member('3', null), isLearner: true },
+    { ...member('3', null), name: '' },
+  ])
+    t.match(diagnose(facts([...THREE.slice(0, 2), last])), [{ next: /if it is running, check its log/ }])
+})

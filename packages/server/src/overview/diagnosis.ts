@@ -135,6 +135,9 @@ function margin(facts: Facts): { readonly spare: number; readonly text: string }
   }
 }
 
+/** Wrong certificates, flags or firewall rules look the same from here as a process that is down. */
+const IF_RUNNING = '(if it is running, check its log and the network)'
+
 /** Members get their names through the log, so none has one until the cluster has had a leader. */
 const awaitsFirstStart = ({ members }: Facts): boolean => members.every(({ name }) => name === '')
 
@@ -153,13 +156,13 @@ function silent(member: MemberOverview, facts: Facts): About[] {
     return warning(
       'memberSilent',
       'It was added to the cluster, but has not started yet.',
-      `Start it, or remove it: kvorum member remove ${member.id}`,
+      `Start it ${IF_RUNNING}, or remove it: kvorum member remove ${member.id}`,
     )
   if (member.isLearner)
     return warning(
       'memberSilent',
       `It does not answer: ${member.silence}. It is a learner, so it does not count towards a majority.`,
-      `Start it again, or remove it: kvorum member remove ${member.id}`,
+      `Start it again ${IF_RUNNING}, or remove it: kvorum member remove ${member.id}`,
     )
   const { spare, text: rest } = margin(facts)
   return [
@@ -169,8 +172,8 @@ function silent(member: MemberOverview, facts: Facts): About[] {
       text: `It does not answer: ${member.silence}. ${rest}.`,
       next:
         spare < 0
-          ? 'Start it again. If too many disks are lost to get a majority back: kvorum recover --help'
-          : `Start it again. If its disk is lost: kvorum member replace ${nameOf(member)}`,
+          ? `Start it again ${IF_RUNNING}. If too many disks are lost to get a majority back: kvorum recover --help`
+          : `Start it again ${IF_RUNNING}. If its disk is lost: kvorum member replace ${nameOf(member)}`,
     },
   ]
 }
