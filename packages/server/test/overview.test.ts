@@ -390,3 +390,17 @@ t.test('the doctor allows for a silent member that runs, but cannot connect', as
   ])
     t.match(diagnose(facts([...THREE.slice(0, 2), last])), [{ next: /if it is running, check its log/ }])
 })
+
+t.test(
+  'the doctor advises one replacement at a time, and knows a member without a name by its id',
+  async t => {
+    const members = [...THREE.slice(0, 2), { ...member('3', WELL), name: '' }]
+    const found = (alarm: 'CORRUPT' | 'NOSPACE', ...ids: string[]) =>
+      diagnose(facts(members, { alarms: ids.map(id => ({ member: id, alarm })) }))
+    t.match(found('CORRUPT', '1', '2'), [
+      { text: /data of n1, n2 differs/, next: /one at a time.*member replace n1$/ },
+    ])
+    t.match(found('CORRUPT', '3'), [{ next: /member replace 3$/ }])
+    t.match(found('NOSPACE', '3'), [{ text: 'Writes are refused: 3 reached the quota.' }])
+  },
+)

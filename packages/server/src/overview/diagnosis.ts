@@ -61,7 +61,7 @@ export function diagnose(facts: Facts): Finding[] {
 
 const RANKS = { critical: 0, warning: 1 } as const
 
-export const nameOf = ({ name, id }: MemberOverview): string => (name === '' ? id : name)
+export const nameOf = ({ name, id }: Pick<MemberOverview, 'name' | 'id'>): string => (name === '' ? id : name)
 
 const about = (member: MemberOverview | null, found: readonly About[]): Finding[] =>
   found.map(each => ({ member: member === null ? '' : nameOf(member), ...each }))
@@ -349,34 +349,33 @@ const brokenLinks = (told: readonly Told[], facts: Facts): Finding[] =>
   )
 
 function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
-  const raised = (alarm: string): string =>
+  const raised = (alarm: string): string[] =>
     alarms
       .filter(each => each.alarm === alarm)
-      .map(({ member }) => members.find(({ id }) => id === member)?.name ?? member)
-      .join(', ')
+      .map(({ member }) => nameOf(members.find(({ id }) => id === member) ?? { name: '', id: member }))
   const [full, corrupt] = [raised('NOSPACE'), raised('CORRUPT')]
   const hot = (plan?.steps ?? []).flatMap(step =>
     step.kind === 'split' && step.reason === 'requestsMany' ? [step.group] : [],
   )
   return [
-    ...(full === ''
+    ...(full.length === 0
       ? []
       : [
           {
             code: 'quotaFull',
             severity: 'critical' as const,
-            text: `Writes are refused: ${full} reached the quota.`,
+            text: `Writes are refused: ${full.join(', ')} reached the quota.`,
             next: `${FREE_QUOTA}. Then: kvorum alarm disarm`,
           },
         ]),
-    ...(corrupt === ''
+    ...(corrupt.length === 0
       ? []
       : [
           {
             code: 'dataDiffers',
             severity: 'critical' as const,
-            text: `The data of ${corrupt} differs from that of the others.`,
-            next: `Keep its data directory, and replace it: kvorum member replace ${corrupt}`,
+            text: `The data of ${corrupt.join(', ')} differs from that of the others.`,
+            next: `${corrupt.length === 1 ? 'Keep its data directory, and replace it' : 'Keep their data directories, and replace them one at a time'}: kvorum member replace ${corrupt[0]}`,
           },
         ]),
     ...(elections < ELECTIONS_MANY
