@@ -404,3 +404,11 @@ t.test(
     t.match(found('NOSPACE', '3'), [{ text: 'Writes are refused: 3 reached the quota.' }])
   },
 )
+
+t.test('the doctor says how long a certificate lasts', async t => {
+  const textAt = (certificatesEnd: string) =>
+    diagnose(facts([member('1', { ...WELL, certificatesEnd })]))[0]!.text
+  t.match(textAt('2026-01-01T05:00:00Z'), 'expires in less than a day.')
+  t.match(textAt('2026-01-02T05:00:00Z'), 'expires in 1 day.')
+  t.match(textAt('2026-01-03T05:00:00Z'), 'expires in 2 days.')
+})

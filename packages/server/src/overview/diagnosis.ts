@@ -286,14 +286,12 @@ function oldCertificate({ certificatesEnd }: MemberReport, now: number): About[]
   if (certificatesEnd === null) return []
   const days = Math.floor((Date.parse(certificatesEnd) - now) / DAY_MS)
   if (days >= CERTIFICATE_DAYS) return []
+  const left = days === 0 ? 'less than a day' : days === 1 ? '1 day' : `${days} days`
   return [
     {
       code: 'certificateEnds',
       severity: days < 1 ? 'critical' : 'warning',
-      text:
-        days < 0
-          ? 'One of its certificates has expired.'
-          : `One of its certificates expires in ${days} days.`,
+      text: days < 0 ? 'One of its certificates has expired.' : `One of its certificates expires in ${left}.`,
       next: 'Replace the file; the member reloads it automatically',
     },
   ]
