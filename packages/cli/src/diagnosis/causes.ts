@@ -37,6 +37,8 @@ const CERTIFICATE_REFUSED = /ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_|UNSU
 export const speaksNoTls = (place: Place): string => `it does not use TLS; use ${otherScheme(place)}`
 export const speaksTls = (place: Place): string => `it uses TLS; use ${otherScheme(place)}`
 export const wantsCertificate = 'it requires a client certificate; pass one with --cert and --key'
+export const rejectsCertificate =
+  'it rejects the certificate given with --cert; check its authority, its dates, and that it allows client authentication'
 
 /** The cause behind an error of the system or of TLS. */
 export function causeOf(error: NodeJS.ErrnoException, place: Place, showsCertificate: boolean): string {
@@ -46,8 +48,7 @@ export function causeOf(error: NodeJS.ErrnoException, place: Place, showsCertifi
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `its certificate is for other names (${namesIn(error)})`
   const ofCertificate = OF_CERTIFICATES[code]
   if (ofCertificate !== undefined) return ofCertificate
-  if (CERTIFICATE_REFUSED.test(code) && showsCertificate)
-    return 'it rejects the certificate given with --cert'
+  if (CERTIFICATE_REFUSED.test(code) && showsCertificate) return rejectsCertificate
   if (CERTIFICATE_WANTED.test(code) || CERTIFICATE_REFUSED.test(code)) return wantsCertificate
   if (NOT_TLS.test(code)) return speaksNoTls(place)
   return code === '' || message.includes(code) ? message : `${message}, ${code}`

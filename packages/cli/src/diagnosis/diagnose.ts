@@ -1,7 +1,7 @@
 import type { ConnectionOptions } from 'node:tls'
 import type { ConnectOptions } from '../connection.js'
 import { readTls } from '../tlsFiles.js'
-import { causeOf, speaksNoTls, speaksTls, wantsCertificate } from './causes.js'
+import { causeOf, rejectsCertificate, speaksNoTls, speaksTls, wantsCertificate } from './causes.js'
 import { placeOf, type Place } from './place.js'
 import { isHttp2, probe, type Probe } from './probe.js'
 
@@ -40,8 +40,9 @@ async function secureCause(place: Place, asked: Asked, timeoutMs: number): Promi
     const plain = await probe(place, null, timeoutMs)
     if (plain.kind === 'answered' && isHttp2(plain.first)) return speaksNoTls(place)
   }
-  // After TLS 1.3 has shaken hands, who shows no certificate is hung up on without a word by some.
-  if (found.kind === 'answered' && found.first.length === 0 && !hasCertificate(asked)) return wantsCertificate
+  // Some servers refuse a certificate, or the lack of one, by hanging up after the handshake.
+  if (found.kind === 'answered' && found.first.length === 0)
+    return hasCertificate(asked) ? rejectsCertificate : wantsCertificate
   return generalCause(found, asked)
 }
 

@@ -16,7 +16,7 @@ async function listening(t: Test, server: Server): Promise<number> {
 
 t.test('who reaches no server is told the cause', async t => {
   const { authority, path } = await certificates(t, { node: ['127.0.0.1'], client: [] })
-  const other = await certificates(t, {})
+  const other = await certificates(t, { client: [] })
   const cluster = await Cluster.start(t, {
     nodes: 1,
     tls: [
@@ -49,6 +49,13 @@ t.test('who reaches no server is told the cause', async t => {
   await says(unknown, `https://${secure}`, `--cacert=${other.path('ca.pem')}`)
   const wanted = 'it requires a client certificate; pass one with --cert and --key'
   await says(wanted, `https://${secure}`, trust)
+  await says(
+    'it rejects the certificate given with --cert; check its authority, its dates, and that it allows client authentication',
+    `https://${secure}`,
+    trust,
+    `--cert=${other.path('client.pem')}`,
+    `--key=${other.path('client.key')}`,
+  )
 
   const issued = async (wish: { hosts: string[]; notAfter?: Date }): Promise<number> => {
     const { cert, key } = await authority.issue({ name: 'n', notBefore: new Date(0), ...wish })
