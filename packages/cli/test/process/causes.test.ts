@@ -1,3 +1,5 @@
+import { createPrivateKey } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createSecureServer, createServer as createHttp2Server } from 'node:http2'
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import t, { type Test } from 'tap'
@@ -65,6 +67,27 @@ t.test('who reaches no server is told the cause', async t => {
   await says('its certificate has expired', `https://127.0.0.1:${expired}`, trust)
   const wrong = await issued({ hosts: ['example.com'] })
   await says('its certificate is for other names (DNS:example.com)', `https://127.0.0.1:${wrong}`, trust)
+})
+
+t.test('a wrong --cert or --key is named', async t => {
+  const { path } = await certificates(t, { a: [], b: [] })
+  const locked = createPrivateKey(readFileSync(path('a.key'))).export({
+    type: 'pkcs8',
+    format: 'pem',
+    cipher: 'aes-256-cbc',
+    passphrase: 'secret',
+  })
+  writeFileSync(path('locked.key'), locked)
+  const [port] = await freePorts(1)
+  for (const [cert, key, stderr] of [
+    ['a.key', 'a.pem', /--cert \S+a\.key contains no certificate in PEM format/],
+    ['a.pem', 'b.pem', /--key \S+b\.pem contains no private key in PEM format/],
+    ['a.pem', 'locked.key', /--key \S+locked\.key .* has a passphrase/],
+    ['a.pem', 'b.key', /--key \S+b\.key does not belong to the certificate in --cert \S+a\.pem/],
+  ] as const) {
+    const flags = [`--endpoints=https://127.0.0.1:${port}`, `--cert=${path(cert)}`, `--key=${path(key)}`]
+    t.match(await kvorum(['get', 'k', ...flags]), { status: 1, stderr })
+  }
 })
 
 t.test('a silent server is given up, also in the middle of a handshake', async t => {
