@@ -1,11 +1,14 @@
 import { existsSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { readKeys } from './auth/jwtKeys.js'
 import type { ServerConfig } from './config/config.js'
 import { accepted, rejected, type Parsed } from './config/flag.js'
 import { collide, hostPortOf, type ClientPlace, type Endpoint } from './config/urls.js'
 import { checkFoundData } from './dataDirectory.js'
+import { DataKeys } from './encryption/dataKeys.js'
 import { readKeyFile } from './encryption/keyFile.js'
-import { isBegun } from './foundData.js'
+import { KEYS_FILE } from './encryption/wrappedKeys.js'
+import { isBegun, STORE } from './foundData.js'
 import { unreadableFile } from './founding/discovery.js'
 import { SYSTEM_NAMES, type Names } from './founding/names.js'
 import { agreeOnSelf } from './founding/ownEntry.js'
@@ -15,6 +18,7 @@ import { earlierRefusal } from './replacement/refusedStore.js'
 import { isUnusable } from './replacement/unusableStore.js'
 import type { TlsConfig } from './tls/config.js'
 import { CertificateSource } from './tls/source.js'
+import { StartError } from './wiring.js'
 import { checkWritablePaths } from './writablePaths.js'
 
 /** What a server would do, and what it would warn of. */
@@ -32,7 +36,8 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
   const hasDirectory = existsSync(config.dataDir)
   if (hasDirectory && !statSync(config.dataDir).isDirectory())
     return rejected(`The data directory ${config.dataDir} is not a directory.`)
-  const refusal = config.autoReplace && isUnusable(config.dataDir) ? null : earlierRefusal(config.dataDir)
+  const isReplaced = config.autoReplace && isUnusable(config.dataDir)
+  const refusal = isReplaced ? null : earlierRefusal(config.dataDir)
   if (refusal !== null) return rejected(refusal)
   const found = hasDirectory ? checkFoundData(config) : accepted([])
   if (!found.ok) return found
@@ -42,6 +47,8 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
   const problem =
     listenProblem(config) ?? (await keyFilesProblem(config)) ?? (begun ? null : firstStartProblem(config))
   if (problem !== null) return rejected(problem)
+  const locked = begun && !isReplaced ? await encryptionProblem(config) : null
+  if (locked !== null) return rejected(locked)
   const own = begun || config.discovery !== null ? accepted([]) : await checkOwnEntry(config, names)
   if (!own.ok) return own
   return accepted({
@@ -102,6 +109,22 @@ async function keyFilesProblem(config: ServerConfig): Promise<string | null> {
   if (config.tokens.kind !== 'jwt') return null
   const tokenKeys = await readKeys(config.tokens.jwt)
   return tokenKeys.ok ? null : tokenKeys.reason
+}
+
+/** Why the data directory cannot be decrypted with these settings; null: it can, or is not encrypted. */
+async function encryptionProblem({ dataDir, encryptionKeyFile }: ServerConfig): Promise<string | null> {
+  const store = join(dataDir, STORE)
+  if (encryptionKeyFile === '')
+    return existsSync(join(store, KEYS_FILE))
+      ? 'The data directory is encrypted: name the file with its keys in --encryption-key-file.'
+      : null
+  try {
+    await DataKeys.open(store, encryptionKeyFile, SILENT)
+    return null
+  } catch (error) {
+    if (error instanceof StartError) return error.message
+    throw error
+  }
 }
 
 /** Certificates that the server makes itself are made by a start. */

@@ -9,11 +9,12 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { KvNode } from '@kvorum/model'
 import { createClusterNode, nodeSetup, SILENT } from '@kvorum/server'
 import { EngineError, LevelEngine, markDamaged } from '@kvorum/storage'
+import { previewServer } from '#src/checkConfig.js'
 import { DataKeys } from '#src/encryption/dataKeys.js'
 import { passingCipher } from '#src/encryption/passingCipher.js'
 import { finishEncrypting, StoreEncryption } from '#src/encryption/storeEncryption.js'
@@ -252,4 +253,17 @@ t.test('a finished encrypted copy is used even if another start has made an empt
   await finishEncrypting(places)
   t.ok(existsSync(join(places.state, 'CURRENT')))
   t.equal(await countAndStop(await start()), 1)
+})
+
+t.test('check-config finds a missing or wrong key', async t => {
+  const { store, keyFile, start } = await memberOf(t)
+  const check = (...flags: string[]) => previewServer(configOf(`--data-dir=${dirname(store)}`, ...flags))
+  const withKey = `--encryption-key-file=${keyFile}`
+  await writeAndStop(await start({ plain: true }))
+  t.match([await check(), await check(withKey)], [{ ok: true }, { ok: true }])
+  await writeAndStop(await start())
+  t.match(await check(withKey), { ok: true })
+  t.match(await check(), { ok: false, reason: /is encrypted: .* --encryption-key-file/ })
+  writeFileSync(keyFile, randomBytes(32).toString('hex'))
+  t.match(await check(withKey), { ok: false, reason: /does not have the key/ })
 })
