@@ -167,7 +167,9 @@ export class Listener {
       // Set where the certificate was the reason; the error then only says that the socket is gone.
       const verdict: unknown = socket.authorizationError
       const code = typeof verdict === 'string' ? verdict.toLowerCase().replaceAll('_', ' ') : null
-      onFailure(remoteOf(socket), code === null ? describe(error) : `certificate rejected: ${code}`)
+      // A closed TLS socket has no address any more, but the one beneath it remembers what `#admit` read.
+      const raw = (socket as { _parent?: Socket | null })._parent ?? socket
+      onFailure(remoteOf(raw), code === null ? describe(error) : `certificate rejected: ${code}`)
       socket.destroy()
     })
     return server

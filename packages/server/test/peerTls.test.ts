@@ -25,6 +25,7 @@ const [A, B] = [nodeId(1n), nodeId(2n)]
 class Recorder implements TransportEvents {
   ups = 0
   readonly strangers: string[] = []
+  readonly remotes: string[] = []
   onParcels(): void {}
   onUp(): void {
     this.ups++
@@ -35,7 +36,8 @@ class Recorder implements TransportEvents {
   onJoin(): Promise<JoinAnswer> {
     return Promise.resolve({ kind: 'later' })
   }
-  onStranger(_remote: string, problem: string): void {
+  onStranger(remote: string, problem: string): void {
+    this.remotes.push(remote)
     this.strangers.push(problem)
   }
 }
@@ -120,6 +122,7 @@ for (const [what, name, said] of WRONG)
     const [a, b] = await pair(t, name)
     await until(() => a.events.strangers.length > 2, 'the refusal')
     t.match(a.events.strangers.join('\n'), said)
+    t.match(a.events.remotes[0], /^127\.0\.0\.1:\d+$/)
     t.equal(b.events.ups, 0)
   })
 
