@@ -169,7 +169,7 @@ export class Listener {
       const code = typeof verdict === 'string' ? verdict.toLowerCase().replaceAll('_', ' ') : null
       // A closed TLS socket has no address any more, but the one beneath it remembers what `#admit` read.
       const raw = (socket as { _parent?: Socket | null })._parent ?? socket
-      onFailure(remoteOf(raw), code === null ? describe(error) : `certificate rejected: ${code}`)
+      onFailure(remoteOf(raw), code === null ? describeAccepted(error) : `certificate rejected: ${code}`)
       socket.destroy()
     })
     return server
@@ -232,6 +232,12 @@ const endsOf = (socket: Socket): string =>
 
 export const remoteOf = (socket: Partial<Pick<Socket, 'remoteAddress' | 'remotePort'>>): string =>
   `${socket.remoteAddress ?? 'unknown'}:${socket.remotePort ?? 0}`
+
+/** A member that refuses the certificate of this side hangs up without saying why. */
+const describeAccepted = (error: Error): string =>
+  codeOf(error) === 'ECONNRESET'
+    ? 'the other side hung up during the TLS handshake: it may not accept the certificate of this member, see its log'
+    : describe(error)
 
 /** The library's reason without its source lines. */
 export function describe(error: Error): string {

@@ -132,6 +132,8 @@ t.test('a server certificate that does not cover the dialled host is not talked 
   await until(() => b.events.strangers.length > 0, 'the refusal')
   t.match(b.events.strangers[0], /TLS connection failed: .*127\.0\.0\.1 is not in the cert/)
   t.equal(b.events.strangers.length, 1, 'told once, however often it is dialled')
+  await until(() => a.events.strangers.length > 0, 'the other side to notice')
+  t.match(a.events.strangers[0], /may not accept the certificate of this member/)
   t.equal(b.events.ups, 0)
 })
 
