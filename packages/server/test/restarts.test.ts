@@ -244,3 +244,23 @@ t.test('a restored directory starts without the token that the restore was given
     await server.stop()
   }
 })
+
+t.test('a member that was added, but started as a founder, is told the way out', async t => {
+  const directory = t.testdir()
+  const [a, b] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`]
+  const first = await start(
+    join(directory, 'a'),
+    '--name=a',
+    `--listen-peer-urls=${a}`,
+    `--initial-cluster=a=${a}`,
+  )
+  const second = await start(
+    join(directory, 'b'),
+    '--name=b',
+    `--listen-peer-urls=${b}`,
+    `--initial-cluster=a=${a},b=${b}`,
+  )
+  await until(() => second.said().includes('another cluster'), 'the refusal')
+  t.match(second.said(), /--initial-cluster-state=existing.*empty data directory/)
+  await Promise.all([first.server.stop(), second.server.stop()])
+})
