@@ -262,5 +262,9 @@ t.test('a member that was added, but started as a founder, is told the way out',
   )
   await until(() => second.said().includes('another cluster'), 'the refusal')
   t.match(second.said(), /--initial-cluster-state=existing.*empty data directory/)
+  // Refusals come after 50, 100 and 200 ms, and so on.
+  const since = performance.now()
+  await until(() => performance.now() - since > 1_000, 'more attempts')
+  t.equal(second.said().match(/belongs to another cluster/g)!.length, 1, 'not once for each attempt')
   await Promise.all([first.server.stop(), second.server.stop()])
 })

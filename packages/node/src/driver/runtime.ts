@@ -43,7 +43,7 @@ import { answersOf, joinFetches } from './jointFetch.js'
 import type { ClockPort, LogPort, NodeLogger, StorePort, TransportPort } from './ports.js'
 import { Rounds } from './rounds.js'
 import { addTimes, endTimes, type Reply } from './stageTimes.js'
-import { createStrangerLog } from './strangerLog.js'
+import { createRepeatFilter, createStrangerLog } from './strangerLog.js'
 import { TurnMeter } from './turnMeter.js'
 import { TurnPace } from './turnPace.js'
 import { Views } from './views.js'
@@ -280,13 +280,18 @@ export class NodeRuntime implements KvNode {
   }
 
   #events(): RuntimeEvents {
+    const isDue = createRepeatFilter(() => this.#options.clock.monotonic())
     return {
       onParcels: (from, parcels) => this.#put({ kind: 'parcels', from, parcels }),
       onUp: node => this.#put({ kind: 'peerUp', node }),
       onDown: node => this.#put({ kind: 'peerDown', node }),
       // Reported from within a turn's orders: it must not change the inbox's round.
       onDropped: (node, parcels) => this.#put({ kind: 'dropped', node, parcels }),
-      onRefused: (node, reason) => this.#put({ kind: 'peerRefused', node, reason }),
+      onRefused: (node, reason) => {
+        // The node only logs this refusal, which comes at every attempt to connect.
+        if (reason === 'otherCluster' && !isDue(String(node))) return
+        this.#put({ kind: 'peerRefused', node, reason })
+      },
       onJoin: request => this.#join(request),
       onStranger: createStrangerLog(this.#options.logger, () => this.#options.clock.monotonic()),
     }
