@@ -1,5 +1,8 @@
+import { once } from 'node:events'
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import t, { type Test } from 'tap'
 import {
   createClusterNode,
@@ -245,6 +248,18 @@ t.test('a restored directory starts without the token that the restore was given
   }
 })
 
+/** Passes connections on to `url`, and counts them. */
+async function countingRelay(t: Test, url: string): Promise<{ url: string; connections: () => number }> {
+  let connections = 0
+  const relay = createServer(socket => {
+    connections++
+    pipeline(socket, connect(Number(new URL(url).port), '127.0.0.1'), socket, () => undefined)
+  })
+  t.teardown(() => void relay.close())
+  await once(relay.listen(0, '127.0.0.1'), 'listening')
+  return { url: `http://127.0.0.1:${(relay.address() as AddressInfo).port}`, connections: () => connections }
+}
+
 t.test('a member that was added, but started as a founder, is told the way out', async t => {
   const directory = t.testdir()
   const [a, b] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`]
@@ -254,17 +269,17 @@ t.test('a member that was added, but started as a founder, is told the way out',
     `--listen-peer-urls=${a}`,
     `--initial-cluster=a=${a}`,
   )
+  const relay = await countingRelay(t, a)
   const second = await start(
     join(directory, 'b'),
     '--name=b',
     `--listen-peer-urls=${b}`,
-    `--initial-cluster=a=${a},b=${b}`,
+    `--initial-cluster=a=${relay.url},b=${b}`,
   )
   await until(() => second.said().includes('another cluster'), 'the refusal')
   t.match(second.said(), /--initial-cluster-state=existing.*empty data directory/)
-  // Refusals come after 50, 100 and 200 ms, and so on.
-  const since = performance.now()
-  await until(() => performance.now() - since > 1_000, 'more attempts')
+  const before = relay.connections()
+  await until(() => relay.connections() >= before + 4, 'more attempts')
   t.equal(second.said().match(/belongs to another cluster/g)!.length, 1, 'not once for each attempt')
   await Promise.all([first.server.stop(), second.server.stop()])
 })

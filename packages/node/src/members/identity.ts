@@ -256,7 +256,7 @@ const WAY_BACK =
 /** One sentence per refusal, naming the way back. */
 export const REFUSAL_SENTENCES: Readonly<Record<PeerRefusal, string>> = {
   otherCluster:
-    'A member refused this node because it belongs to another cluster. Check that every member was first started with the same --initial-cluster, --initial-cluster-token, --initial-split-keys, --replicas and, if their releases differ, --level. A member that was added later needs --initial-cluster-state=existing. A member that was first started with wrong flags needs the right ones and an empty data directory.',
+    'A member refused this node because it belongs to another cluster. Check that every member was first started with the same --initial-cluster, --initial-cluster-token, --initial-split-keys, --replicas and, if their releases differ, --level. A member that was added later needs --initial-cluster-state=existing. Both sides can log this. Only the member whose flags were wrong needs the right ones and an empty data directory.',
   unknownMember:
     'A member refused this node as an unknown member. If this continues, check --initial-cluster on both. If that member was down while all the others were replaced, replace it too.',
   otherDirectory: `The cluster knows this member with another data directory. This one was emptied or swapped, and may be missing votes and acknowledged writes. ${WAY_BACK}`,

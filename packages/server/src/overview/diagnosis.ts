@@ -346,6 +346,11 @@ const brokenLinks = (told: readonly Told[], facts: Facts): Finding[] =>
     }),
   )
 
+const adviceOnCorrupt = ([first, ...others]: readonly string[]): string =>
+  others.length === 0
+    ? `Keep its data directory, and replace it: kvorum member replace ${first}`
+    : `Keep their data directories, and replace them one at a time: kvorum member replace ${first}`
+
 function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
   const raised = (alarm: string): string[] =>
     alarms
@@ -373,7 +378,7 @@ function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
             code: 'dataDiffers',
             severity: 'critical' as const,
             text: `The data of ${corrupt.join(', ')} differs from that of the others.`,
-            next: `${corrupt.length === 1 ? 'Keep its data directory, and replace it' : 'Keep their data directories, and replace them one at a time'}: kvorum member replace ${corrupt[0]}`,
+            next: adviceOnCorrupt(corrupt),
           },
         ]),
     ...(elections < ELECTIONS_MANY
