@@ -80,11 +80,19 @@ const status = defineCommand<typeof STATUS_FLAGS, { file: string; format: FileFo
     const { directoryStatus, snapshotStatus } = await loadServer()
     const owner =
       statSync(file, { throwIfNoEntry: false })?.isDirectory() === true ? await ownerOf(file) : null
-    const text =
-      owner === 'kvorum'
-        ? directoryText(await directoryStatus(file, keyFile), format)
-        : statusText(await snapshotStatus(owner === null ? file : databaseIn(file), keyFile), format)
-    io.write(`${text}\n`)
+    if (owner === 'kvorum') {
+      io.write(`${directoryText(await directoryStatus(file, keyFile), format)}\n`)
+      return DONE
+    }
+    const { hasOnlyChanges, ...found } = await snapshotStatus(
+      owner === null ? file : databaseIn(file),
+      keyFile,
+    )
+    io.write(`${statusText(found, format)}\n`)
+    if (hasOnlyChanges)
+      io.say(
+        `${file} has only the changes since another file of a backup. To check them together, use "kvorum backup verify".`,
+      )
     return DONE
   },
 })

@@ -107,6 +107,10 @@ t.test('A backup under load, over several shards, goes back to any moment', asyn
   t.strictSame((await restored(t, backup, key)).texts, ['app a mistake', 'new y', wanted[1]])
 
   const middle = join(backup, '000002-changes.db')
+  t.match(await kvorum('snapshot', 'status', middle, key), {
+    status: 0,
+    stderr: /has only the changes since/,
+  })
   writeFileSync(middle, readFileSync(middle).subarray(0, -1))
   const dataDir = join(directory, 'refused')
   t.match(await kvorum('backup', 'restore', backup, key, `--data-dir=${dataDir}`), {

@@ -1,5 +1,5 @@
 import { crc32c } from '@kvorum/storage'
-import { decodeRevisionKey } from './etcdBuckets.js'
+import { CHANGES, decodeRevisionKey } from './etcdBuckets.js'
 import { asSnapshotError, bucketOf, checkHash, entriesOf, openSource } from './sourceFile.js'
 
 export interface SnapshotStatus {
@@ -12,6 +12,8 @@ export interface SnapshotStatus {
   readonly totalSize: number
   /** Of etcd's storage format; '' where the file names none, as those of etcd 3.5 do not. */
   readonly version: string
+  /** The file is an incremental part of a backup, and cannot be restored on its own. */
+  readonly hasOnlyChanges: boolean
 }
 
 /** Reads the whole file. Throws SnapshotError where it is damaged. */
@@ -31,7 +33,8 @@ export async function snapshotStatus(path: string, keyFile = ''): Promise<Snapsh
     }
     const { pages, pageBytes } = source.database.meta
     const version = (await bucketOf(source, 'meta')).get('storageVersion')?.toString('utf8') ?? ''
-    return { hash, revision, totalKey, totalSize: pages * pageBytes, version }
+    const hasOnlyChanges = source.buckets.some(({ name }) => name.toString() === CHANGES)
+    return { hash, revision, totalKey, totalSize: pages * pageBytes, version, hasOnlyChanges }
   } catch (error) {
     throw asSnapshotError(path, error)
   } finally {
