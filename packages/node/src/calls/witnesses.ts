@@ -18,6 +18,7 @@ export function witnessFor(state: NodeState, { request }: Call, id: GroupId, to:
   return raft === null ? null : witnessOf(raft)
 }
 
+/** `group` must be the one that the peer asked: a witness does not name its group, and ids and terms repeat across groups. */
 export function isWitnessed(group: Group, { origin }: Call): boolean {
   if (origin.kind !== 'peer' || origin.witness === null || group.raft === null) return false
   const { witness, node } = origin
