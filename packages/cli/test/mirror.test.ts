@@ -148,7 +148,7 @@ t.test('large values are copied over a link that is too slow for a hundred of th
   for (const flags of [[], ['--name=m']]) {
     const { io, err } = record()
     const copied = new Set<string>()
-    const read = ({ key, limit = 0 }: pb.RangeRequest): object => {
+    const read = ({ key, limit }: pb.RangeRequest): object => {
       const rest = stored.filter(kv => Buffer.compare(kv.key, key) >= 0)
       if (Math.min(limit, rest.length) > 20) throw new KvorumError('ERR_KV_DEADLINE_EXCEEDED', 'too slow')
       return { header: { revision: 7 }, kvs: rest.slice(0, limit), more: rest.length > limit }

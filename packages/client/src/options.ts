@@ -1,6 +1,6 @@
 import type { ChannelOptions } from '@grpc/grpc-js'
 import { LIMITS } from '@kvorum/model'
-import { checkFunction, isOn, textOf } from './arguments.js'
+import { isOn, textOf } from './arguments.js'
 import { RETRY_DEFAULT, type RetryPolicy } from './backoff.js'
 import { systemClock, type Clock } from './clock.js'
 import { invalid } from './error.js'
@@ -189,8 +189,10 @@ const guarded = (logger: Logger): Logger => ({
 })
 
 function clockOf(given: Clock): Clock {
-  checkFunction('clock.now', given.now)
-  return given
+  if (typeof given.now === 'function') return given
+  throw invalid(
+    `clock must have the methods now, timer and random, as systemClock does, but got ${shown(given)}`,
+  )
 }
 
 function checkAuth(auth: AuthOptions): void {

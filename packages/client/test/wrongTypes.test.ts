@@ -119,7 +119,7 @@ async function untypedFailures(target: object, calls: Calls): Promise<string[]> 
         await (made.next?.() ?? made.started ?? made)
       } catch (error) {
         if (!(error instanceof KvorumError))
-          failures.push(`${name} ${inspect(given, { depth: 4 })}: ${error}`)
+          failures.push(`${name} ${inspect(given, { depth: 4 })}: ${String(error)}`)
       }
   return failures
 }
