@@ -7,7 +7,10 @@ import { loadConfig, type FlagName, type ServerConfig } from '@kvorum/server'
 /** Flags of `kvorum server`, keyed by name without the leading dashes. */
 export type Flags = Readonly<Record<string, string | number | boolean>>
 
-/** The configuration that a server would make of the flags, except that it opens no ports by default. */
+/**
+ * The configuration that a server would make of the flags, except that it opens no ports by default.
+ * @internal
+ */
 export function configOf(flags: Flags): ServerConfig {
   checkFileIsAlone(flags)
   if ('data-dir' in flags && typeof flags['data-dir'] !== 'number') checkDirectory(flags['data-dir'])
@@ -36,6 +39,7 @@ export function configOf(flags: Flags): ServerConfig {
   }
 }
 
+/** @internal */
 export function checkFlags(given: Flags): void {
   if (typeof given === 'object' && given !== null && !Array.isArray(given)) return
   throw new KvorumError(
@@ -44,7 +48,10 @@ export function checkFlags(given: Flags): void {
   )
 }
 
-/** Flags become text, so the data would go to a directory named "undefined", "null" or "file:". */
+/**
+ * Flags become text, so the data would go to a directory named "undefined", "null" or "file:".
+ * @internal
+ */
 export function checkDirectory(given: unknown): void {
   if (typeof given === 'string') return
   const shown = given instanceof URL ? 'a URL; convert it with fileURLToPath' : inspect(given)
