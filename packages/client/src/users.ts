@@ -149,10 +149,10 @@ export class Users {
   }
 }
 
-/** A missing one would be sent as the empty one, which locks the user out. */
 const userName = (given: string): string => textOf('the name of a user', given)
 const roleName = (given: string): string => textOf('the name of a role', given)
 
+/** A missing one would be sent as the empty one, which locks the user out. */
 function passwordOf(given: string): string {
   if (typeof given === 'string') return given
   // `shown` would put a numeric password into the message.
