@@ -1,4 +1,3 @@
-import { KvorumError } from '@kvorum/client'
 import {
   CHECK_DEFAULTS,
   decodeInstance,
@@ -19,6 +18,7 @@ import {
 } from '@kvorum/model'
 import { ERRORS, type pb } from '@kvorum/protocol'
 import type { Command } from '../command.js'
+import { hasCode } from '../follow/failures.js'
 import { optionalCount, text } from '../flag.js'
 import { printKeyValueFields } from '../format/printer.js'
 import { accepted, rejected, type Parsed } from '../parsed.js'
@@ -45,9 +45,6 @@ function healthOf({ check, health }: ServiceInstance): string {
 
 const rowsOf = ({ kvs }: pb.RangeResponse): string[][] => kvs.flatMap(rowOf)
 
-const isDenied = (error: unknown): boolean =>
-  error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
-
 const list = defineVerb({
   name: 'service list',
   usage: '[service] [flags]',
@@ -64,7 +61,8 @@ const list = defineVerb({
         answers.push(await connection.call(RANGE, { key, range_end: prefixEnd(key)! }))
       } catch (error) {
         // As over HTTP, permission for one of the folders is enough.
-        if (!isDenied(error) || (folder === folders.at(-1) && answers.length === 0)) throw error
+        const isLastChance = folder === folders.at(-1) && answers.length === 0
+        if (isLastChance || !hasCode(error, 'ERR_KV_PERMISSION_DENIED')) throw error
       }
     }
     const kvs = answers.flatMap(answer => answer.kvs)
