@@ -12,6 +12,10 @@ export const PASSWORD_FLAGS = {
   ),
 } as const
 
+const BYTE_ORDER_MARK_WARNING =
+  'Warning: the input starts with an invisible byte order mark, which becomes part of the password. ' +
+  'If that is not intended, save the file as UTF-8 without BOM, and run kvorum user passwd.'
+
 /** Where a new password comes from. */
 export type PasswordSource =
   | { readonly kind: 'written'; readonly password: string }
@@ -40,6 +44,8 @@ export async function newPassword(
     case 'line':
       for await (const line of io.readLines()) {
         if (!isText(line)) throw new Error('the password on the standard input must be UTF-8')
+        // It is not removed: scripts that log in with the same file send it too.
+        if (line.startsWith('\ufeff')) io.say(BYTE_ORDER_MARK_WARNING)
         return line
       }
       throw new Error('there is no password on standard input')

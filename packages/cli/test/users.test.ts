@@ -65,6 +65,13 @@ t.test('an empty password is refused at the prompt, and only there', async t => 
     t.has((await play(line, { input: '\n' })).calls[0], { request: { name: 'bob', password: '' } })
 })
 
+t.test('a byte order mark in a password is pointed out', async t => {
+  const marked = await play('user add bob --interactive=false', { input: '\ufeffpw\n' })
+  t.match(marked, { status: 0, err: /^Warning: .* byte order mark/ })
+  t.has(marked.calls[0], { request: { password: '\ufeffpw' } })
+  t.equal((await play('user add bob --interactive=false', { input: 'pw\n' })).err, '')
+})
+
 t.test('user get --detail tells what the roles may', async t => {
   const answers = {
     'etcdserverpb.Auth/UserGet': { roles: ['a', 'b'] },
