@@ -283,3 +283,19 @@ t.test('a member that was added, but started as a founder, is told the way out',
   t.equal(second.said().match(/belongs to another cluster/g)!.length, 1, 'not once for each attempt')
   await Promise.all([first.server.stop(), second.server.stop()])
 })
+
+t.test('a peer URL that leads to the wrong member is logged once', async t => {
+  const directory = t.testdir()
+  const urls = { a: `http://127.0.0.1:${await freePort()}`, b: `http://127.0.0.1:${await freePort()}` }
+  const relay = await countingRelay(t, urls.b)
+  const cluster = `--initial-cluster=a=${urls.a},b=${urls.b},c=${relay.url}`
+  const member = (name: 'a' | 'b'): Promise<Started> =>
+    start(join(directory, name), `--name=${name}`, `--listen-peer-urls=${urls[name]}`, cluster)
+  const members = [await member('b'), await member('a')]
+  const warnings = (): number => members[1]!.said().match(/as an unknown member/g)?.length ?? 0
+  await until(() => warnings() > 0, 'the refusal')
+  const before = relay.connections()
+  await until(() => relay.connections() >= before + 6, 'more attempts')
+  t.equal(warnings(), 1)
+  await Promise.all(members.map(({ server }) => server.stop()))
+})

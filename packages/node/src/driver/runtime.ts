@@ -26,6 +26,7 @@ import {
   type WatchStream,
 } from '@kvorum/model'
 import { createNode } from '../create.js'
+import { isOnlyLogged } from '../members/identity.js'
 import { isSettled, isUnknown, joinAnswer, needsSeat } from '../members/joining.js'
 import { readAtOnce } from '../reads/readAtOnce.js'
 import { authOf } from '../requests/authChanges.js'
@@ -288,8 +289,8 @@ export class NodeRuntime implements KvNode {
       // Reported from within a turn's orders: it must not change the inbox's round.
       onDropped: (node, parcels) => this.#put({ kind: 'dropped', node, parcels }),
       onRefused: (node, reason) => {
-        // The node only logs this refusal, which comes at every attempt to connect.
-        if (reason === 'otherCluster' && !isDue(String(node))) return
+        // The node only logs these refusals, which come at every attempt to connect.
+        if (isOnlyLogged(reason) && !isDue(`${node} ${reason}`)) return
         this.#put({ kind: 'peerRefused', node, reason })
       },
       onJoin: request => this.#join(request),

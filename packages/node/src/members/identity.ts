@@ -239,10 +239,14 @@ export function receiveRefused(turn: Turn, from: NodeId, reason: PeerRefusal, id
   if (sameBoot(turn.state.identity, identity)) receiveRefusal(turn, from, reason)
 }
 
+/** The other member may be the one at fault, so this node keeps running. */
+export const isOnlyLogged = (reason: PeerRefusal): boolean =>
+  reason === 'unknownMember' || reason === 'otherCluster'
+
 /** Another member will not have this directory. Only its own directory can be at fault, so the node ends. */
 export function receiveRefusal(turn: Turn, from: NodeId, reason: PeerRefusal): void {
   const sentence = REFUSAL_SENTENCES[reason]
-  if (reason === 'unknownMember' || reason === 'otherCluster') {
+  if (isOnlyLogged(reason)) {
     // A removed member is dialled for as long as a shard counts it, and another server may have taken its address.
     if (!turn.state.roster.removed.includes(from)) note(turn, 'warn', sentence, { member: from.toString(16) })
     return
