@@ -124,6 +124,15 @@ const facts = (members: readonly MemberOverview[], more: Partial<Facts> = {}): F
 
 const THREE = [member('1', WELL), member('2', WELL), member('3', WELL)]
 
+t.test('members that share a name are pointed out', async t => {
+  const [first, second, third] = THREE
+  t.match(diagnose(facts([first!, { ...second!, name: 'n1' }, third!])), {
+    length: 1,
+    0: { code: 'nameShared', subject: 'n1', text: /at http:\/\/1:2380 and http:\/\/2:2380 .* n1\.$/ },
+  })
+  t.same(diagnose(facts(THREE.map(each => ({ ...each, name: '' })))), [], 'members that have no name yet')
+})
+
 t.test('the doctor finds one cause for each trouble', async t => {
   const cases: readonly (readonly [code: string, change: Partial<MemberReport>])[] = [
     ['slowDisk', { diskWriteMs: 900 }],

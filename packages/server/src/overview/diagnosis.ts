@@ -389,6 +389,7 @@ function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
           'Connections are dropping, or the network, a disk or a CPU is too slow for --election-timeout: kvorum events',
         )),
     ...fullQuotas(members),
+    ...sharedNames(members),
     ...hot.flatMap(shard =>
       warning(
         'shardHot',
@@ -398,6 +399,21 @@ function clusterTroubles({ alarms, elections, plan, members }: Facts): About[] {
       ),
     ),
   ]
+}
+
+/** Reports, events and commands name members, so they are ambiguous until this is fixed. */
+function sharedNames(members: readonly MemberOverview[]): About[] {
+  const names = new Set(members.map(({ name }) => name).filter(name => name !== ''))
+  return [...names].flatMap(name => {
+    const same = members.filter(member => member.name === name)
+    if (same.length === 1) return []
+    return warning(
+      'nameShared',
+      `The members at ${same.map(({ peerUrls }) => peerUrls[0]).join(' and ')} have the same name, ${name}.`,
+      'Give each member its own --name, and restart it. Set --data-dir first: its default depends on the name',
+      name,
+    )
+  })
 }
 
 /** Members count for themselves, and nearly alike: one finding for each quota, by who knows it fullest. */
