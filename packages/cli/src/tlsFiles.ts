@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import type { TlsOptions } from '@kvorum/client'
+import { pemText } from '@kvorum/model'
 import type { TlsFiles } from './connection.js'
 
 /** What the files hold that the flags name. Throws where one cannot be read, or is not what its flag needs. */
@@ -40,7 +41,7 @@ function errorOf(options: SecureContextOptions): string | null {
 
 function read(flag: string, path: string): Buffer {
   try {
-    return readFileSync(path)
+    return Buffer.from(pemText(readFileSync(path)), 'latin1')
   } catch (error) {
     throw new Error(`${flag} ${path} cannot be read (${(error as NodeJS.ErrnoException).code})`, {
       cause: error,

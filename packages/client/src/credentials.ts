@@ -1,6 +1,7 @@
 import { isIP, type Socket } from 'node:net'
 import { createSecureContext, type ConnectionOptions, type SecureContext } from 'node:tls'
 import { credentials, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js'
+import { pemText } from '@kvorum/model'
 import type { Address } from './endpoint.js'
 import { invalid } from './error.js'
 import { NO_HEADERS, tokenIn, type Headers } from './headers.js'
@@ -89,7 +90,7 @@ export const tlsChannelOptions = (tls: boolean | TlsOptions): ChannelOptions =>
     : {}
 
 const pem = (text: string | Uint8Array | undefined): Buffer | null =>
-  text === undefined ? null : Buffer.from(text as string)
+  text === undefined ? null : Buffer.from(pemText(Buffer.from(text as string)), 'latin1')
 
 /**
  * The token that goes with every call. With a name and a password it is fetched when first needed, once for

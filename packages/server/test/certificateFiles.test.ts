@@ -19,7 +19,7 @@ const file = (name: string, text: string | Buffer): MaterialFile => ({
   bytes: Buffer.from(text),
 })
 
-function read(texts: { cert?: string; key?: string; ca?: string }): Material | string {
+function read(texts: { cert?: string | Buffer; key?: string | Buffer; ca?: string }): Material | string {
   const material = checkMaterial({
     cert: file('cert', texts.cert ?? cert),
     key: file('key', texts.key ?? key),
@@ -62,6 +62,10 @@ t.test('what may stand around a key and a certificate', async t => {
     },
     'line ends of Windows': { cert: cert.replaceAll('\n', '\r\n'), key: key.replaceAll('\n', '\r\n') },
     'a byte order mark': { cert: `\uFEFF${cert}`, key: `\uFEFF${key}` },
+    'UTF-16': {
+      cert: Buffer.from(`\uFEFF${cert}`, 'utf16le'),
+      key: Buffer.from(`\uFEFF${key}`, 'utf16le').swap16(),
+    },
     'parameters in front': { key: parameters + key },
     'both in one file': { cert: key + cert, key: cert + key },
     'no line end behind': { cert: cert.trim(), key: key.trim() },
@@ -73,8 +77,8 @@ t.test('a chain may have any order behind its first certificate', async t => {
   for (const chain of [authority.cert + root.cert, root.cert + authority.cert]) {
     const material = read({ cert: cert + chain, ca: chain })
     if (typeof material === 'string') throw new Error(material)
-    t.equal(pemBlocks(material.own.cert).length, 3)
-    t.equal(pemBlocks(material.ca!).length, 2)
+    t.equal(pemBlocks(Buffer.from(material.own.cert)).length, 3)
+    t.equal(pemBlocks(Buffer.from(material.ca!)).length, 2)
   }
   t.match(
     read({ cert: authority.cert + cert }),
@@ -121,7 +125,7 @@ t.test('revocation lists: who is in one, whoever has made it', async t => {
 t.test('revocation lists: PEM, DER, several in a file', async t => {
   const until = new Date(Date.UTC(2051, 0, 2, 3, 4, 5))
   const pem = await authority.revoke([serial], until)
-  const [block] = pemBlocks(pem)
+  const [block] = pemBlocks(Buffer.from(pem))
   const one = readRevocationLists(Buffer.from(pem))
   t.match(one, [{ nextUpdate: until.getTime() }])
   t.strictSame(readRevocationLists(block!.der), one)

@@ -59,6 +59,24 @@ t.test('who reaches no server is told the cause', async t => {
     `--key=${other.path('client.key')}`,
   )
 
+  const savedAs = {
+    utf16: (text: string) => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
+    indented: (text: string) => text.replace(/^/gm, '    '),
+  }
+  for (const [form, save] of Object.entries(savedAs)) {
+    const flags = Object.entries({ cacert: 'ca.pem', cert: 'client.pem', key: 'client.key' }).map(
+      ([flag, name]) => {
+        writeFileSync(path(`${form}-${name}`), save(readFileSync(path(name), 'utf8')))
+        return `--${flag}=${path(`${form}-${name}`)}`
+      },
+    )
+    t.has(
+      await kvorum(['get', 'k', `--endpoints=https://${secure}`, ...flags]),
+      { status: 0, stderr: '' },
+      form,
+    )
+  }
+
   const issued = async (wish: { hosts: string[]; notAfter?: Date }): Promise<number> => {
     const { cert, key } = await authority.issue({ name: 'n', notBefore: new Date(0), ...wish })
     return listening(t, createSecureServer({ cert, key }) as unknown as Server)

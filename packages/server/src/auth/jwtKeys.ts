@@ -2,6 +2,7 @@ import { createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { jwtVerify, SignJWT } from 'jose'
 import type { JwtConfig } from '../config/authToken.js'
+import { pemText } from '@kvorum/model'
 import { accepted, rejected, type Parsed } from '../config/flag.js'
 import { pemBlocks } from '../tls/pemBlocks.js'
 import { readPrivateKey } from '../tls/privateKey.js'
@@ -38,7 +39,7 @@ function readPair({ privateKey, publicKey }: JwtConfig): Parsed<JwtKeys> {
   if (privateKey === '') return accepted({ sign: null, verify: open.value!, hasOtherPublicKey: false })
   const bytes = readFile('priv-key', privateKey)
   if (!bytes.ok) return bytes
-  const sign = readPrivateKey(pemBlocks(bytes.value.toString('latin1')), `priv-key ${privateKey}`)
+  const sign = readPrivateKey(pemBlocks(bytes.value), `priv-key ${privateKey}`)
   if (!sign.ok) return rejected(`--auth-token: ${sign.reason}`)
   const verify = createPublicKey(sign.value)
   const hasOtherPublicKey = open.value !== null && !open.value.equals(verify)
@@ -49,7 +50,7 @@ function readPublic(path: string): Parsed<KeyObject | null> {
   const bytes = readFile('pub-key', path)
   if (!bytes.ok) return bytes
   try {
-    return accepted(createPublicKey(bytes.value))
+    return accepted(createPublicKey(pemText(bytes.value)))
   } catch {
     return rejected(`--auth-token: pub-key ${path} contains no public key or certificate in PEM format.`)
   }

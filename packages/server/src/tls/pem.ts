@@ -61,7 +61,7 @@ const named = ({ flag, path }: MaterialFile): string => `${flag} ${path}`
 function readPair(cert: MaterialFile, key: MaterialFile): Parsed<Pair> {
   const certificates = readCertificates(cert)
   if (!certificates.ok) return certificates
-  const secret = readPrivateKey(pemBlocks(key.bytes.toString('latin1')), named(key))
+  const secret = readPrivateKey(pemBlocks(key.bytes), named(key))
   if (!secret.ok) return secret
   const [own, ...others] = certificates.value
   if (!own!.checkPrivateKey(secret.value)) {
@@ -91,7 +91,7 @@ function usable(pair: Pair): Parsed<Pair> {
 }
 
 function readCertificates(file: MaterialFile): Parsed<readonly X509Certificate[]> {
-  const blocks = pemBlocks(file.bytes.toString('latin1')).filter(({ label }) => label === 'CERTIFICATE')
+  const blocks = pemBlocks(file.bytes).filter(({ label }) => label === 'CERTIFICATE')
   if (blocks.length === 0) return rejected(`${named(file)} contains no certificate in PEM format.`)
   try {
     return accepted(blocks.map(({ der }) => new X509Certificate(der)))

@@ -13,7 +13,7 @@ export interface RevocationList {
 
 /** All lists of a file, in PEM or one in DER. Throws where something else is in it. */
 export function readRevocationLists(bytes: Buffer): readonly RevocationList[] {
-  const blocks = pemBlocks(bytes.toString('latin1')).filter(({ label }) => label === 'X509 CRL')
+  const blocks = pemBlocks(bytes).filter(({ label }) => label === 'X509 CRL')
   return blocks.length === 0 ? [readList(bytes)] : blocks.map(({ der }) => readList(der))
 }
 
