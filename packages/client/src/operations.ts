@@ -98,8 +98,8 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): 
 }
 
 /** Whoever gives a value together with `keepValue` would find it nowhere. */
-function noValue(value: Bytes | undefined): Uint8Array {
-  if (value !== undefined && value.length !== 0)
+function noValue(value: Bytes | undefined | null): Uint8Array {
+  if (value !== undefined && value !== null && value.length !== 0)
     throw invalid('keepValue keeps the current value, so the value passed must be empty')
   return EMPTY
 }

@@ -210,9 +210,10 @@ t.test('what is meant goes on working', async t => {
   const puts: pb.PutRequest[] = []
   server.unary(PUT, request => (puts.push(request), { header }))
   await db.put('k', '', { keepValue: true })
+  await db.put('k', null as never, { keepValue: true })
   await db.put('k', '😀')
   await loose(db).put('k', 'v', { lease: 5 })
-  t.match(puts, [{ ignore_value: true }, { value: Buffer.from('😀') }, { lease: 5n }])
+  t.match(puts, [{ ignore_value: true }, { ignore_value: true }, { value: Buffer.from('😀') }, { lease: 5n }])
 })
 
 t.test('a copy of a row names its key, and one record of options serves several kinds of calls', async t => {
