@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { createAuthority, type Wish } from '@kvorum/server'
 import { run } from '#src/run.js'
 import { record } from './fakes.js'
 
@@ -62,6 +63,42 @@ t.test('what a server would refuse, or warn of', async t => {
     { status: 2, err: /contains no certificate/ },
   )
   t.match(await check('--help'), { status: 0, out: /Usage: kvorum check-config/ })
+})
+
+t.test('certificates that others would refuse', async t => {
+  const authority = await createAuthority({ name: 'authority' })
+  const notAfter = new Date(Date.now() + 365 * 86_400_000)
+  const warningsFor = async (wish: Partial<Wish>, host = '127.0.0.1'): Promise<string> => {
+    const { cert, key } = await authority.issue({ name: 'a', hosts: ['127.0.0.1', '::1'], notAfter, ...wish })
+    const files = { 'cert-file': cert, 'key-file': key, 'trusted-ca-file': authority.cert }
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
+    const { status, err } = await check(
+      `--data-dir=${folder}/new`,
+      `--listen-peer-urls=https://${host}:2380`,
+      `--initial-advertise-peer-urls=https://${host}:2380`,
+      ...Object.keys(files).map(name => `--peer-${name}=${join(folder, name)}`),
+    )
+    t.equal(status, 0)
+    return err
+  }
+  t.equal(await warningsFor({}), '')
+  t.equal(await warningsFor({}, '[::1]'), '')
+  t.match(
+    await warningsFor({ notBefore: new Date(0), notAfter: new Date(1e9) }),
+    /^Warning: --peer-cert-file .* has expired\.$/,
+  )
+  t.match(
+    await warningsFor({ usages: ['serverAuth'] }),
+    /^Warning: .* does not allow client authentication.*$/,
+  )
+  t.match(
+    await warningsFor({ usages: ['clientAuth'] }),
+    /^Warning: .* does not allow server authentication.*$/,
+  )
+  t.match(
+    await warningsFor({ hosts: ['a.example'] }),
+    /^Warning: .* not valid for the host of https:..127.0.0.1:2380.*$/,
+  )
 })
 
 t.test('an empty value stays with its flag', async t => {

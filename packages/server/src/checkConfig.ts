@@ -16,7 +16,7 @@ import { SILENT } from './logging.js'
 import { NOBODY_TO_JOIN, othersOf } from './node/newcomer.js'
 import { earlierRefusal } from './replacement/refusedStore.js'
 import { isUnusable } from './replacement/unusableStore.js'
-import type { TlsConfig } from './tls/config.js'
+import { doubtsAbout, uncoveredPeerUrls, type Doubt } from './tls/doubts.js'
 import { CertificateSource } from './tls/source.js'
 import { StartError } from './wiring.js'
 import { checkWritablePaths } from './writablePaths.js'
@@ -44,6 +44,8 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
   const paths = checkWritablePaths(config)
   if (!paths.ok) return paths
   const begun = hasDirectory && isBegun(config.dataDir)
+  const certificates = await checkCertificates(config, begun)
+  if (!certificates.ok) return certificates
   const problem =
     listenProblem(config) ?? (await keyFilesProblem(config)) ?? (begun ? null : firstStartProblem(config))
   if (problem !== null) return rejected(problem)
@@ -61,7 +63,7 @@ export async function previewServer(config: ServerConfig, names: Names = NAMES):
       ['members', config.listenPeer.map(urlOf).join(', ')],
       ['cluster', begun ? 'from the data directory' : clusterOf(config)],
     ],
-    warnings: [...config.doubts, ...found.value, ...paths.value, ...own.value],
+    warnings: [...config.doubts, ...found.value, ...paths.value, ...certificates.value, ...own.value],
   })
 }
 
@@ -96,12 +98,8 @@ function listenProblem({ listenClient, listenHttp, listenMetrics, listenPeer }: 
   return null
 }
 
-/** What is wrong with the certificates and keys that the settings name; null: nothing. */
+/** What is wrong with the encryption and token keys that the settings name; null: nothing. */
 async function keyFilesProblem(config: ServerConfig): Promise<string | null> {
-  for (const side of [config.clientTls, config.peerTls]) {
-    const problem = side === null ? null : await certificateProblem(side, config.dataDir)
-    if (problem !== null) return problem
-  }
   if (config.encryptionKeyFile !== '') {
     const keys = await readKeyFile(config.encryptionKeyFile)
     if (!keys.ok) return keys.reason
@@ -127,13 +125,20 @@ async function encryptionProblem({ dataDir, encryptionKeyFile }: ServerConfig): 
   }
 }
 
-/** Certificates that the server makes itself are made by a start. */
-async function certificateProblem(side: TlsConfig, dataDir: string): Promise<string | null> {
-  if (side.certificate.kind !== 'files') return null
-  const source = await CertificateSource.open(side, dataDir, SILENT)
-  if (!source.ok) return source.reason
-  source.value.close()
-  return null
+/** The value is the warnings. Certificates that the server makes itself are made by a start. */
+async function checkCertificates(config: ServerConfig, begun: boolean): Promise<Parsed<readonly string[]>> {
+  const doubts: Doubt[] = []
+  for (const tls of [config.clientTls, config.peerTls]) {
+    if (tls?.certificate.kind !== 'files') continue
+    const source = await CertificateSource.open(tls, config.dataDir, SILENT)
+    if (!source.ok) return source
+    source.value.close()
+    const { material } = source.value
+    doubts.push(...doubtsAbout(tls, material, Date.now()))
+    // After the first start, the cluster's peer URLs count instead of the flag.
+    if (tls.side === 'peer' && !begun) doubts.push(...uncoveredPeerUrls(material, config.advertisePeerUrls))
+  }
+  return accepted(doubts.map(({ pair, text }) => `${pair.file}: ${text}.`))
 }
 
 const urlOf = (endpoint: Endpoint): string =>

@@ -1,4 +1,6 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { createAuthority, SILENT } from '@kvorum/server'
 import { checkMaterial, type Material, type MaterialFile } from '#src/tls/pem.js'
@@ -157,4 +159,28 @@ t.test('a self-signed certificate that expires is renewed without a restart', as
   await source.reload()
   t.ok(source.status.notAfter > later)
   t.match(source.status, { reloads: 1, failedReloads: 0 })
+})
+
+t.test('a renewed peer certificate without clientAuth gets a warning', async t => {
+  const directory = t.testdir({ 'ca.pem': authority.cert })
+  const renew = async (...usages: ('serverAuth' | 'clientAuth')[]): Promise<void> => {
+    const issued = await authority.issue({ name: 'member', hosts: ['127.0.0.1'], usages })
+    writeFileSync(join(directory, 'member.pem'), issued.cert + issued.key)
+  }
+  await renew('serverAuth', 'clientAuth')
+  const { peerTls } = configOf(
+    '--listen-peer-urls=https://127.0.0.1:2380',
+    `--peer-cert-file=${directory}/member.pem`,
+    `--peer-key-file=${directory}/member.pem`,
+    `--peer-trusted-ca-file=${directory}/ca.pem`,
+  )
+  const warnings: string[] = []
+  const warn = (_: object, text: string): void => void warnings.push(text)
+  const opened = await CertificateSource.open(peerTls!, directory, { ...SILENT, warn })
+  if (!opened.ok) throw new Error(opened.reason)
+  t.teardown(() => opened.value.close())
+  t.notMatch(warnings.join(), /authentication/)
+  await renew('serverAuth')
+  await opened.value.reload()
+  t.match(warnings.join(), /does not allow client authentication/)
 })

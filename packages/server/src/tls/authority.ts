@@ -19,6 +19,8 @@ export interface Wish {
   readonly hosts: readonly string[]
   readonly notBefore?: Date
   readonly notAfter?: Date
+  /** Extended key usages of an issued certificate. Default: both. */
+  readonly usages?: readonly ('serverAuth' | 'clientAuth')[]
 }
 
 export interface Issued {
@@ -31,6 +33,7 @@ export interface Issued {
 }
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const
+const BOTH_USAGES = ['serverAuth', 'clientAuth'] as const
 const DAY_MS = 24 * 60 * 60 * 1000
 /** Clocks of other machines may be behind. */
 const SLACK_MS = 60 * 60 * 1000
@@ -74,7 +77,7 @@ async function authorityBy(signer: Signer | null, wish: Omit<Wish, 'hosts'>): Pr
   )
   const issue = async (leaf: Wish): Promise<Issued> => {
     const pair = await newKeys()
-    const usages = [x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]
+    const usages = (leaf.usages ?? BOTH_USAGES).map(usage => x509.ExtendedKeyUsage[usage])
     const names = leaf.hosts.map(host => ({ type: isIP(host) === 0 ? 'dns' : 'ip', value: host }) as const)
     const certificate = await x509.X509CertificateGenerator.create(
       {

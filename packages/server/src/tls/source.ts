@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { accepted, rejected, type Parsed } from '../config/flag.js'
 import type { Logger } from '../logging.js'
 import type { TlsConfig } from './config.js'
+import { doubtsAbout } from './doubts.js'
 import { checkMaterial, type Material, type MaterialFile } from './pem.js'
 import { selfSignedPair } from './selfSigned.js'
 
@@ -39,7 +40,7 @@ export class CertificateSource {
     this.#logger = logger
     this.#material = loaded.material
     this.#seen = loaded.seen
-    this.#warnOfEnds()
+    this.#logDoubts()
     this.#warnOfOldLists()
     this.#timer = setInterval(() => void this.reload(), RELOAD_MS)
     this.#timer.unref()
@@ -84,7 +85,7 @@ export class CertificateSource {
     this.#seen = loaded.value.seen
     this.#reloads++
     this.#logger.info({ side: this.config.side }, 'new certificates are in use')
-    this.#warnOfEnds()
+    this.#logDoubts()
     this.#oldLists = 0
     this.#warnOfOldLists()
     for (const change of this.#followers) change()
@@ -109,15 +110,12 @@ export class CertificateSource {
     )
   }
 
-  #warnOfEnds(): void {
-    for (const { file, notAfter } of new Set([this.#material.own, this.#material.dial])) {
-      const left = notAfter - Date.now()
-      if (left < SOON_MS)
-        this.#logger.warn(
-          { side: this.config.side, file, notAfter: new Date(notAfter).toISOString() },
-          left < 0 ? 'the certificate has expired' : 'the certificate expires soon',
-        )
-    }
+  #logDoubts(): void {
+    for (const { pair, text } of doubtsAbout(this.config, this.#material, Date.now()))
+      this.#logger.warn(
+        { side: this.config.side, file: pair.file, notAfter: new Date(pair.notAfter).toISOString() },
+        text,
+      )
   }
 
   /** Whoever is in one stays out. Nobody else is kept out: that would be everybody, in the night when it ends. */
@@ -133,7 +131,6 @@ export class CertificateSource {
 }
 
 const RELOAD_MS = 2_000
-const SOON_MS = 7 * 24 * 60 * 60 * 1000
 
 interface Loaded {
   readonly material: Material
