@@ -214,7 +214,7 @@ const welcomesNeeded = ({ length }: readonly NodeId[]): number =>
 /** Why a directory may not vote yet. Operators expect a majority to be enough, so it says how many members are needed. */
 export const admissionProblem = ({ others }: Admission): string =>
   others === 'any'
-    ? 'not yet accepted by another member'
+    ? 'not yet accepted by another member: check that the others can reach its peer URL'
     : `not yet accepted by the other members: a cluster's first start needs ${welcomesNeeded(others) + 1} of its ${others.length + 1} members`
 
 export function admissionRecorded(turn: Turn): void {
