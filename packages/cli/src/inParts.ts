@@ -1,7 +1,10 @@
 import { KvorumError } from '@kvorum/client'
 
+export const hasTooManyBytes = (error: unknown): boolean =>
+  error instanceof KvorumError && error.code === 'ERR_KV_REQUEST_TOO_LARGE'
+
 const isTooLarge = (error: unknown): boolean =>
-  error instanceof KvorumError && ['ERR_KV_TOO_MANY_OPS', 'ERR_KV_REQUEST_TOO_LARGE'].includes(error.code)
+  hasTooManyBytes(error) || (error instanceof KvorumError && error.code === 'ERR_KV_TOO_MANY_OPS')
 
 /** Writes the items in order: all at once, or in smaller parts if the server's limits are too low for that. */
 export async function inParts<Item>(

@@ -15,6 +15,7 @@ import { startProgress, type Done } from '../progress.js'
 import { withConnection } from '../session.js'
 import { pagesOf } from '../pages.js'
 import { accepted } from '../parsed.js'
+import { writeTogether } from '../writeTogether.js'
 
 const ZERO = Uint8Array.of(0)
 const TELL_MS = 5_000
@@ -153,7 +154,7 @@ class Writer {
     await inParts(this.#puts, async part => {
       tried = part
       const success = part.map(({ operation }) => operation)
-      await this.#connection.call('etcdserverpb.KV/Txn', { success })
+      await writeTogether(this.#connection, success)
       this.written += success.length
     }).catch((error: unknown) => {
       throw new Explained(

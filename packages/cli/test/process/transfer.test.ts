@@ -1,6 +1,6 @@
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { Cluster } from './cluster.js'
 import { cleanEnvironment, KVORUM, kvorum } from './program.js'
 
@@ -74,4 +74,19 @@ t.test('an answer above --max-recv-bytes says whether something was written', as
 
 t.test('a directory as input is an error, not an empty file', async t => {
   t.match(inShell('"$@" < .', 'import'), { status: 1, stderr: 'Error: standard input is a directory' })
+})
+
+/** Puts the largest value that the server takes. The key and the value each have a tag and a length. */
+async function putLargest(t: Test, key: string): Promise<string> {
+  const input = 'v'.repeat(100_000 - key.length - 6)
+  t.match(await kvorum([ENDPOINTS, 'put', key], { input: `${input}v` }), { stderr: 'request is too large' })
+  t.match(await kvorum([ENDPOINTS, 'put', key], { input }), { status: 0 })
+  return (await kvorum([ENDPOINTS, 'export', key])).stdout
+}
+
+t.test('the largest value that can be put can be imported', async t => {
+  const input = linesOf('edge/a', 2, 'v') + (await putLargest(t, 'edge/b')) + linesOf('edge/c', 2, 'v')
+  await kvorum([ENDPOINTS, 'del', 'edge/b'])
+  t.match(await kvorum([ENDPOINTS, 'import'], { input }), { status: 0, stderr: 'Imported 5 keys.' })
+  t.ok((await kvorum([ENDPOINTS, 'export', '--prefix', 'edge/'])).stdout === input)
 })
