@@ -155,8 +155,16 @@ async function revertAll(
       io.say(`Warning: ${quote(key)} will no longer expire, because its lease has ended.`)
     for (const key of reverter.changedMeanwhile)
       io.say(`Skipped, because another client has just changed it: ${quote(key)}`)
+    for (const key of reverter.tooLarge)
+      io.say(
+        `Skipped, because its old value is too large for a conditional write under the server's --max-request-bytes: ${quote(key)}`,
+      )
+    if (reverter.tooLarge.length > 0)
+      io.say(
+        `To write one without the condition and without its lease: kvorum diff KEY --from ${to} | sed -n 's/^- //p' | kvorum import`,
+      )
   }
-  return reverter.changedMeanwhile.length === 0 ? DONE : FAILED
+  return reverter.changedMeanwhile.length + reverter.tooLarge.length === 0 ? DONE : FAILED
 }
 
 export const pastCommands: readonly Command[] = [history, diff, revert]

@@ -1,7 +1,7 @@
 import { KvorumError } from '@kvorum/client'
 import { pb, type Init } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
-import { inParts } from '../inParts.js'
+import { hasTooManyBytes, inParts } from '../inParts.js'
 import type { Difference } from './differences.js'
 
 const TXN_KEYS = 100
@@ -12,6 +12,8 @@ export class Reverter {
   reverted = 0
   /** Keys that were left as they are. */
   readonly changedMeanwhile: Uint8Array[] = []
+  /** Keys whose old value does not fit in one request with the condition, and that were left as they are. */
+  readonly tooLarge: Uint8Array[] = []
   /** Keys that were written without the lease that they had. */
   readonly withoutLease: Uint8Array[] = []
   readonly #endedLeases = new Set<bigint>()
@@ -34,7 +36,12 @@ export class Reverter {
     const group = this.#waiting
     this.#waiting = []
     this.#bytes = 0
-    await inParts(group, part => this.#writeUnchanged(part))
+    await inParts(group, part =>
+      this.#writeUnchanged(part).catch((error: unknown) => {
+        if (part.length > 1 || !hasTooManyBytes(error)) throw error
+        this.tooLarge.push(part[0]!.key)
+      }),
+    )
   }
 
   async #writeUnchanged(group: readonly Difference[]): Promise<void> {

@@ -90,3 +90,18 @@ t.test('the largest value that can be put can be imported', async t => {
   t.match(await kvorum([ENDPOINTS, 'import'], { input }), { status: 0, stderr: 'Imported 5 keys.' })
   t.ok((await kvorum([ENDPOINTS, 'export', '--prefix', 'edge/'])).stdout === input)
 })
+
+t.test('revert names a value that leaves no room for its condition, and goes on with the others', async t => {
+  const others = linesOf('back/a', 2, 'v') + linesOf('back/c', 2, 'v')
+  await kvorum([ENDPOINTS, 'import'], { input: others })
+  const largest = await putLargest(t, 'back/b')
+  const deleted = await kvorum([ENDPOINTS, 'del', '--prefix', 'back/', '-w', 'json'])
+  const to = (JSON.parse(deleted.stdout) as { header: { revision: number } }).header.revision - 1
+  const { status, stderr } = await kvorum([ENDPOINTS, 'revert', '--prefix', 'back/', `--to=${to}`])
+  t.equal(status, 1)
+  t.match(stderr, /^Reverted 4 keys.*\nSkipped, .*--max-request-bytes: "back\/b"\n/)
+  t.equal((await kvorum([ENDPOINTS, 'export', '--prefix', 'back/'])).stdout, others)
+  const [advice] = /kvorum diff .*/.exec(stderr) ?? ['']
+  inShell(advice.replace('KEY', 'back/b').replaceAll('kvorum', '"$@"'))
+  t.ok((await kvorum([ENDPOINTS, 'export', 'back/b'])).stdout === largest, 'the advice works')
+})
