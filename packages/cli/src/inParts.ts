@@ -6,10 +6,14 @@ export const hasTooManyBytes = (error: unknown): boolean =>
 const isTooLarge = (error: unknown): boolean =>
   hasTooManyBytes(error) || (error instanceof KvorumError && error.code === 'ERR_KV_TOO_MANY_OPS')
 
-/** Writes the items in order: all at once, or in smaller parts if the server's limits are too low for that. */
+/**
+ * Writes the items in order: all at once, or in smaller parts if the server's limits are too low for that.
+ * `splitsAfter`: the failures that mean this.
+ */
 export async function inParts<Item>(
   items: readonly Item[],
   write: (part: readonly Item[]) => Promise<void>,
+  splitsAfter: (error: unknown) => boolean = isTooLarge,
 ): Promise<void> {
   for (let [done, most] = [0, items.length]; done < items.length;) {
     const part = items.slice(done, done + most)
@@ -17,7 +21,7 @@ export async function inParts<Item>(
       await write(part)
       done += part.length
     } catch (error) {
-      if (part.length === 1 || !isTooLarge(error)) throw error
+      if (part.length === 1 || !splitsAfter(error)) throw error
       most = Math.ceil(part.length / 2)
     }
   }

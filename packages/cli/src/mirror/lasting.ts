@@ -1,6 +1,7 @@
 import type { Init, pb } from '@kvorum/protocol'
 import { KvorumError } from '@kvorum/client'
 import type { WatchControl } from '../connection.js'
+import { hasTooManyBytes, inParts } from '../inParts.js'
 import { isPeriodicProgress } from '../streams.js'
 import { Lag, type Sighting } from './lag.js'
 import { byRevision, opOf, reasonOf, sizeOf, TXN_BYTES_MAX, type MirrorPlan, type Told } from './mirror.js'
@@ -242,10 +243,20 @@ export class LastingMirror {
   async #write(ops: readonly Op[], revision: number | null): Promise<void> {
     const parts = partsOf(ops, this.#plan.opsMax - 1)
     for (const [i, part] of parts.entries()) {
-      await this.#untilWritten(part, i === parts.length - 1 ? revision : null)
+      await this.#writeFitting(part, i === parts.length - 1 ? revision : null)
       if (part.length > 0) this.#told.copied(part.length, null)
     }
     this.#savedAt = this.#told.now()
+  }
+
+  /** In smaller parts if the destination takes fewer bytes. The position, null here, is the last item and may go alone. */
+  #writeFitting(ops: readonly Op[], revision: number | null): Promise<void> {
+    const write = (items: readonly (Op | null)[]): Promise<void> =>
+      this.#untilWritten(
+        items.filter(item => item !== null),
+        items.includes(null) ? revision : null,
+      )
+    return inParts(revision === null ? ops : [...ops, null], write, hasTooManyBytes)
   }
 
   async #untilWritten(part: readonly Op[], revision: number | null): Promise<void> {

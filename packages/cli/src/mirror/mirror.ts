@@ -1,8 +1,10 @@
 import type { Init, pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
+import { hasTooManyBytes, inParts } from '../inParts.js'
 import type { RequestedRange } from '../keyRange.js'
 import { pagesOf } from '../pages.js'
 import { isPassing } from '../passing.js'
+import { writeTogether } from '../writeTogether.js'
 import type { WriteCheck } from './ownSource.js'
 
 export interface MirrorPlan {
@@ -103,7 +105,7 @@ async function writeAll(
   let part: Op[] = []
   let bytes = 0
   const send = async (): Promise<void> => {
-    await untilWritten(destination, part, told)
+    await inParts(part, some => untilWritten(destination, some, told), hasTooManyBytes)
     told.copied(part.length, null)
     part = []
     bytes = 0
@@ -121,7 +123,7 @@ async function writeAll(
 async function untilWritten(destination: Connection, success: readonly Op[], told: Told): Promise<void> {
   for (let failures = 1; ; failures++) {
     try {
-      await destination.call('etcdserverpb.KV/Txn', { success })
+      await writeTogether(destination, success)
       return
     } catch (error) {
       if (!isPassing(error)) throw error
