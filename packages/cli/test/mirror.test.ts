@@ -78,7 +78,7 @@ t.test('a write whose fate is unknown is sent again; a refused one ends the mirr
   const denied = new KvorumError('ERR_KV_PERMISSION_DENIED', 'permission denied')
   t.equal(
     (await mirrored({ ...PLAN, from: 5 }, [{ events: [put('a1', '6')] }], [denied])).end,
-    'permission denied',
+    'The destination refused to write the key "x1".',
   )
   const compacted = await mirrored({ ...PLAN, from: 5 }, [{ canceled: true, compact_revision: '7' }])
   t.match(compacted.end, /the changes before revision 7 have been compacted/)

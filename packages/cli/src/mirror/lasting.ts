@@ -1,10 +1,18 @@
 import type { Init, pb } from '@kvorum/protocol'
 import { KvorumError } from '@kvorum/client'
 import type { WatchControl } from '../connection.js'
-import { hasTooManyBytes, inParts } from '../inParts.js'
 import { isPeriodicProgress } from '../streams.js'
 import { Lag, type Sighting } from './lag.js'
-import { byRevision, opOf, reasonOf, sizeOf, TXN_BYTES_MAX, type MirrorPlan, type Told } from './mirror.js'
+import {
+  byRevision,
+  opOf,
+  reasonOf,
+  sizeOf,
+  TXN_BYTES_MAX,
+  writeFitting,
+  type MirrorPlan,
+  type Told,
+} from './mirror.js'
 import type { Position } from './position.js'
 import { hasOrderedProgress } from './progress.js'
 import { differences, isCopied, type Side } from './reconcile.js'
@@ -249,14 +257,14 @@ export class LastingMirror {
     this.#savedAt = this.#told.now()
   }
 
-  /** In smaller parts if the destination takes fewer bytes. The position, null here, is the last item and may go alone. */
+  /** The position is the last item, and goes alone if it does not fit beside a large value. */
   #writeFitting(ops: readonly Op[], revision: number | null): Promise<void> {
     const write = (items: readonly (Op | null)[]): Promise<void> =>
       this.#untilWritten(
         items.filter(item => item !== null),
         items.includes(null) ? revision : null,
       )
-    return inParts(revision === null ? ops : [...ops, null], write, hasTooManyBytes)
+    return writeFitting(revision === null ? ops : [...ops, null], write)
   }
 
   async #untilWritten(part: readonly Op[], revision: number | null): Promise<void> {

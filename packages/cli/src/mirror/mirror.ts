@@ -1,11 +1,15 @@
+import { KvorumError } from '@kvorum/client'
 import type { Init, pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
+import { Explained } from '../explained.js'
+import { quote } from '../format/quote.js'
 import { hasTooManyBytes, inParts } from '../inParts.js'
 import type { RequestedRange } from '../keyRange.js'
 import { pagesOf } from '../pages.js'
 import { isPassing } from '../passing.js'
 import { writeTogether } from '../writeTogether.js'
 import type { WriteCheck } from './ownSource.js'
+import { POSITIONS } from './position.js'
 
 export interface MirrorPlan {
   readonly range: RequestedRange
@@ -105,7 +109,7 @@ async function writeAll(
   let part: Op[] = []
   let bytes = 0
   const send = async (): Promise<void> => {
-    await inParts(part, some => untilWritten(destination, some, told), hasTooManyBytes)
+    await writeFitting(part, some => untilWritten(destination, some, told))
     told.copied(part.length, null)
     part = []
     bytes = 0
@@ -117,6 +121,27 @@ async function writeAll(
     bytes += size
   }
   if (part.length > 0) await send()
+}
+
+/**
+ * In smaller parts if the destination takes fewer bytes. Null stands for a mirror's position. If the destination refuses, the
+ * failure says so, since the source's errors have the same texts.
+ */
+export async function writeFitting<Item extends Op | null>(
+  items: readonly Item[],
+  write: (part: readonly Item[]) => Promise<void>,
+): Promise<void> {
+  let tried = items
+  await inParts(items, part => write((tried = part)), hasTooManyBytes).catch((error: unknown) => {
+    if (!(error instanceof KvorumError)) throw error
+    const advice = hasTooManyBytes(error) ? ' Restart its members with a higher --max-request-bytes.' : ''
+    throw new Explained(error, `The destination refused to write ${namesOf(tried)}.${advice}`)
+  })
+}
+
+function namesOf([first = null, ...rest]: readonly (Op | null)[]): string {
+  if (first === null) return `the mirror's position under ${POSITIONS}`
+  return `the key ${quote(keyOf(first))}${rest.length === 0 ? '' : ` and ${rest.length} more in one transaction`}`
 }
 
 /** Nobody else writes there: what was perhaps carried out already may be sent again. */

@@ -50,3 +50,13 @@ t.test('a mirror keeps within the request size of the destination', async t => {
   t.equal(await mirror('a/', 'c/'), COPIED)
   t.ok((await contentOf('c/')) === (await contentOf('a/')))
 })
+
+t.test('a mirror names the key that the destination refuses', async t => {
+  await put('d/1', 40_000)
+  await put('d/2', 0)
+  const refused = (key: string): string =>
+    'Error: etcdserver: request is too large\n' +
+    `The destination refused to write the key "${key}". Restart its members with a higher --max-request-bytes.`
+  t.equal(await mirror('d/', 'longer/'), refused('longer/2'))
+  t.equal(await mirror('d/', 'e/', '--name=n'), refused('e/2'))
+})
