@@ -104,3 +104,20 @@ t.test('the numbers of directories and shares have to fit', async t => {
   t.throws(() => new Spread(['a', 'b'], CODE, failing(t)), /4 and 2 shares need 6 directories/)
   t.throws(() => new Spread(['a', './a/'], null, failing(t)), /given twice/)
 })
+
+t.test('a share is rebuilt in its own directory, also if that lies inside another one', async t => {
+  const outer = t.testdir()
+  const paths = [outer, join(outer, 'usb'), join(outer, 'nas')]
+  const place = new Spread(paths, { data: 2, parity: 1 }, failing(t))
+  const file = await place.create(NAME)
+  await file.write(randomBytes(1000))
+  await file.finish()
+  const shares = (): Buffer[] => paths.map(path => readFileSync(share(path)))
+  const before = shares()
+  damage(paths[1]!, 100)
+  await place.examine(NAME, true)
+  t.strictSame(shares(), before)
+  rmSync(share(outer))
+  await place.examine(NAME, true)
+  t.strictSame(shares(), before)
+})

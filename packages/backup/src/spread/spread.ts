@@ -231,13 +231,12 @@ export class Spread implements Place {
   }
 }
 
-const isIn = (folder: Folder, share: Share | null): boolean =>
-  share?.path.startsWith(`${folder.name}/`) === true
+const isIn = (folder: Folder, share: Share | null): boolean => share?.directory === folder.name
 
 async function shareIn(folder: Folder, name: string): Promise<Share | null> {
   const file: ReadableFile | null = await folder.open(name + SHARE).catch(() => null)
   if (file === null) return null
-  const share = await openShare(`${folder.name}/${name}${SHARE}`, file)
+  const share = await openShare(folder.name, name + SHARE, file)
   if (share === null) await file.close()
   return share
 }

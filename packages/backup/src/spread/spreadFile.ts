@@ -14,18 +14,20 @@ import {
 
 /** One share of a file, where it was found. */
 export interface Share {
+  readonly directory: string
   readonly path: string
   readonly file: ReadableFile
   readonly end: ShareEnd
 }
 
 /** Null: what is there is no whole share. */
-export async function openShare(path: string, file: ReadableFile): Promise<Share | null> {
+export async function openShare(directory: string, name: string, file: ReadableFile): Promise<Share | null> {
+  const path = `${directory}/${name}`
   const end = decodeEnd(
     await file.read(Math.max(0, file.size - END_BYTES), END_BYTES).catch(() => Buffer.alloc(0)),
   )
   if (end === 'newer') throw new BackupError(`${path} was written by a newer version of kvorum.`)
-  return end === null ? null : { path, file, end }
+  return end === null ? null : { directory, path, file, end }
 }
 
 /** Reads a file from its shares, and makes anew what is lost or damaged of them. */
