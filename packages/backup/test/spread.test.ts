@@ -1,5 +1,14 @@
 import { randomBytes } from 'node:crypto'
-import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { BackupError, Spread } from '@kvorum/backup'
@@ -120,4 +129,15 @@ t.test('a share is rebuilt in its own directory, also if that lies inside anothe
   rmSync(share(outer))
   await place.examine(NAME, true)
   t.strictSame(shares(), before)
+})
+
+t.test('a repair that fails leaves no unfinished files', async t => {
+  const { paths } = await spreadFile(t, 1000)
+  const lost = paths.slice(0, 3)
+  for (const path of lost) rmSync(share(path))
+  await t.rejects(new Spread(paths, null, failing(t)).examine(NAME, true), /4 intact shares are needed/)
+  t.strictSame(
+    lost.flatMap(path => readdirSync(path)),
+    [],
+  )
 })

@@ -183,14 +183,20 @@ export class Spread implements Place {
 
   async #rebuild(name: string, file: SpreadFile, bad: readonly number[]): Promise<void> {
     const folders = this.#foldersFor(name, file, bad)
-    const targets = await Promise.all(folders.map(folder => folder.create(name + SHARE, false)))
-    for (let stripe = 0; stripe < file.stripes; stripe++) {
-      const blocks = file.whole(await file.blocksOf(stripe))
-      await Promise.all(bad.map((index, at) => targets[at]!.write(sealed(blocks[index]!, stripe, index))))
-    }
-    for (const [at, index] of bad.entries()) {
-      await targets[at]!.write(encodeEnd({ ...file.end, index }))
-      await targets[at]!.finish()
+    const targets: NewFile[] = []
+    try {
+      for (const folder of folders) targets.push(await folder.create(name + SHARE, false))
+      for (let stripe = 0; stripe < file.stripes; stripe++) {
+        const blocks = file.whole(await file.blocksOf(stripe))
+        await Promise.all(bad.map((index, at) => targets[at]!.write(sealed(blocks[index]!, stripe, index))))
+      }
+      for (const [at, index] of bad.entries()) {
+        await targets[at]!.write(encodeEnd({ ...file.end, index }))
+        await targets[at]!.finish()
+      }
+    } catch (error) {
+      await Promise.allSettled(targets.map(target => target.leave(false)))
+      throw error
     }
   }
 
