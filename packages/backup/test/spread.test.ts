@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
   writeSync,
 } from 'node:fs'
@@ -140,4 +141,14 @@ t.test('a repair that fails leaves no unfinished files', async t => {
     lost.flatMap(path => readdirSync(path)),
     [],
   )
+})
+
+t.test('a directory that is given again through a link is named, and is not taken for a lock', async t => {
+  const root = t.testdir({ a: {} })
+  symlinkSync('a', join(root, 'link'))
+  const paths = ['a', 'b', 'link'].map(name => join(root, name, 'member'))
+  const place = new Spread(paths, { data: 2, parity: 1 }, failing(t))
+  const same = new BackupError(`${paths[0]} and ${paths[2]} are the same directory.`)
+  await t.rejects(place.lock(), same)
+  await t.rejects(place.examineNotes(true), same)
 })

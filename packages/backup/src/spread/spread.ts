@@ -1,3 +1,4 @@
+import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Folder, UNFINISHED } from '../folder.js'
 import { LockedError } from '../lock.js'
@@ -55,10 +56,21 @@ export class Spread implements Place {
         // A directory that fails is reported when its share is written.
         if (!(error instanceof LockedError)) continue
         await unlock()
+        await this.#checkDistinct()
         throw error
       }
     }
     return unlock
+  }
+
+  /** Two shares in one directory have the same name, so one would replace the other. Links show only once the directory exists. */
+  async #checkDistinct(): Promise<void> {
+    const names = this.#folders.map(({ name }) => name)
+    const real = await Promise.all(names.map(name => realpath(name).catch(() => name)))
+    for (const [at, path] of real.entries()) {
+      const first = real.indexOf(path)
+      if (first < at) throw new BackupError(`${names[first]} and ${names[at]} are the same directory.`)
+    }
   }
 
   async names(): Promise<readonly string[]> {
@@ -141,6 +153,7 @@ export class Spread implements Place {
 
   /** The copies of notes that are missing or damaged, a line each. Throws if a directory belongs to another backup. */
   async examineNotes(mend: boolean): Promise<readonly string[]> {
+    await this.#checkDistinct()
     const bad: { folder: Folder; name: string; text: string; state: string }[] = []
     for (const name of await this.names()) {
       const text = numberOfNote(name) === null ? null : await this.readNote(name)
