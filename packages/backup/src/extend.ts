@@ -50,6 +50,7 @@ async function problemOf(
   if (disguise !== null && !piece.encrypted) return `${name} is not encrypted.`
   const stored = await place.open(name)
   try {
+    if (place instanceof Spread && !(stored instanceof SpreadFile)) return `${name} was made without parity.`
     if (stored instanceof SpreadFile && stored.shares.includes(null)) lacksShares(name)
     const file = (await disguise?.reader(name, stored)) ?? stored
     if (file.size !== piece.bytes) return `${name} has ${file.size} bytes instead of ${piece.bytes}.`

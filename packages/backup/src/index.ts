@@ -16,6 +16,7 @@ export { BackupError, type NewFile, type Place } from './place.js'
 export { plainFile, readAt, type ReadableFile } from './readableFile.js'
 export type { Code } from './spread/erasure.js'
 export { SHARE, Spread } from './spread/spread.js'
+export { SpreadFile } from './spread/spreadFile.js'
 export {
   checkCluster,
   takePiece,

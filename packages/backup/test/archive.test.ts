@@ -432,3 +432,19 @@ t.test('after two directories have failed in turn, either one restores the next 
   }
   t.match(warnings.at(-1), /b has a different 000002-changes.db.*Taking a full backup/)
 })
+
+t.test('files from before and after a time with parity can be read beside its shares', async t => {
+  const { path, cluster, take, warnings } = rig(t)
+  const place = new Spread([`${path}2`, path, `${path}3`], { data: 2, parity: 1 }, problem => t.fail(problem))
+  await take()
+  t.match(await take({ place }), { kind: 'full' }, 'changes to a whole file would be lost with its directory')
+  t.strictSame(warnings, ['000001-full.db was made without parity. Taking a full backup.'])
+  await take()
+  t.strictSame(await place.examineNotes(false), [])
+  for (const name of ['000001-full.db', '000002-full.db', '000003-full.db']) {
+    t.strictSame(await place.examine(name, false), [])
+    const file = await place.open(name)
+    t.ok((await file.read(0, file.size)).equals(cluster.content), name)
+    await file.close()
+  }
+})

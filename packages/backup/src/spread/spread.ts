@@ -2,7 +2,15 @@ import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Folder, UNFINISHED } from '../folder.js'
 import { LockedError } from '../lock.js'
-import { decodePiece, fileNameOf, noteNameOf, numberOfNote, type Piece } from '../piece.js'
+import {
+  decodePiece,
+  fileNameOf,
+  isFileName,
+  noteNameOf,
+  numberOf,
+  numberOfNote,
+  type Piece,
+} from '../piece.js'
 import { BackupError, errorFrom, type NewFile, type Place, type Unlock } from '../place.js'
 import type { ReadableFile } from '../readableFile.js'
 import { BLOCKS_MAX, type Code } from './erasure.js'
@@ -73,9 +81,14 @@ export class Spread implements Place {
     }
   }
 
+  async #storedNames(): Promise<readonly string[]> {
+    return (await Promise.all(this.#folders.map(folder => folder.names().catch(() => [])))).flat()
+  }
+
   async names(): Promise<readonly string[]> {
-    const all = await Promise.all(this.#folders.map(folder => folder.names().catch(() => [])))
-    const names = all.flat().map(name => (name.endsWith(SHARE) ? name.slice(0, -SHARE.length) : name))
+    const names = (await this.#storedNames()).map(name =>
+      name.endsWith(SHARE) ? name.slice(0, -SHARE.length) : name,
+    )
     return [...new Set(names)].toSorted()
   }
 
@@ -103,12 +116,23 @@ export class Spread implements Place {
     return Math.min(...counts)
   }
 
-  async open(name: string): Promise<SpreadFile> {
+  /** A SpreadFile, or a whole file from a time when the member had only one of these directories. */
+  async open(name: string): Promise<ReadableFile> {
     const found = await Promise.all(this.#folders.map(folder => shareIn(folder, name)))
     const shares = found.filter(share => share !== null)
+    const whole = shares.length === 0 ? await this.#openWhole(name) : null
+    if (whole !== null) return whole
     const file = new SpreadFile(name, shares)
     for (const share of shares) if (!file.shares.includes(share)) await share.file.close()
     return file
+  }
+
+  async #openWhole(name: string): Promise<ReadableFile | null> {
+    for (const folder of this.#folders) {
+      const file = await folder.open(name).catch(() => null)
+      if (file !== null) return file
+    }
+    return null
   }
 
   async remove(name: string): Promise<void> {
@@ -155,12 +179,14 @@ export class Spread implements Place {
   async examineNotes(mend: boolean): Promise<readonly string[]> {
     await this.#checkDistinct()
     const bad: { folder: Folder; name: string; text: string; state: string }[] = []
+    // The note of a whole file lies only beside that file.
+    const whole = new Set((await this.#storedNames()).filter(isFileName).map(numberOf))
     for (const name of await this.names()) {
       const text = numberOfNote(name) === null ? null : await this.readNote(name)
       if (text === null || !isIntact(text)) continue
       for (const [at, copy] of (await this.#copiesOf(name)).entries()) {
         const folder = this.#folders[at]!
-        if (copy === text) continue
+        if (copy === text || (copy === null && whole.has(numberOf(name)))) continue
         if (copy !== null && isIntact(copy))
           throw new BackupError(
             `${folder.name}/${name} belongs to another backup, or was written while the other directories were unavailable. ` +
@@ -178,6 +204,7 @@ export class Spread implements Place {
   async examine(name: string, mend: boolean): Promise<readonly string[]> {
     const file = await this.open(name)
     try {
+      if (!(file instanceof SpreadFile)) return []
       const bad = new Set(file.shares.flatMap((share, index) => (share === null ? [index] : [])))
       for (let stripe = 0; stripe < file.stripes; stripe++)
         for (const [index, block] of (await file.blocksOf(stripe)).entries())

@@ -1,4 +1,4 @@
-import { Folder, isFileName, SHARE, Spread, type Code, type Place } from '@kvorum/backup'
+import { Folder, isFileName, SHARE, Spread, SpreadFile, type Code, type Place } from '@kvorum/backup'
 import { optionalCount } from '../flag.js'
 import type { Io } from '../io.js'
 
@@ -36,7 +36,7 @@ async function spreadToWrite(io: Io, paths: readonly string[], code: Code): Prom
   const newest = (await place.names()).findLast(isFileName)
   const file = newest === undefined ? null : await place.open(newest).catch(() => null)
   await file?.close()
-  const { data, parity } = file?.end ?? code
+  const { data, parity } = file instanceof SpreadFile ? file.end : code
   if (data !== code.data || parity !== code.parity)
     throw new Error(
       `this backup was made with ${data + parity} directories and --parity ${parity}. Pass the same ones, or use new directories.`,
