@@ -16,6 +16,7 @@ interface Asked {
 
 /** Where a backup is written to. Throws where the numbers do not fit. */
 export async function placeToWrite(io: Io, paths: readonly string[], asked: Asked): Promise<Place> {
+  checkNamed(paths)
   const code = codeOf(paths.length, asked)
   if (code !== null) return spreadToWrite(io, paths, code)
   if (paths.length > 1)
@@ -25,6 +26,12 @@ export async function placeToWrite(io: Io, paths: readonly string[], asked: Aske
   if (await hasShares(paths))
     throw new Error(`${paths[0]} is one of several directories of a backup. Give all of them, and --parity.`)
   return new Folder(paths[0]!)
+}
+
+/** As from a variable that is not set. Files would go to the working directory. */
+function checkNamed(paths: readonly string[]): void {
+  if (paths.includes(''))
+    throw new Error('the name of a directory is empty; for the working directory, write ./')
 }
 
 async function spreadToWrite(io: Io, paths: readonly string[], code: Code): Promise<Spread> {
@@ -65,6 +72,7 @@ function codeOf(folders: number, { data, parity }: Asked): Code | null {
 
 /** Where a backup is read: some of its directories, or the one that it has. */
 export async function placeToRead(io: Io, paths: readonly string[]): Promise<Folder | Spread> {
+  checkNamed(paths)
   if (paths.length === 1 && !(await endsWithShare(paths[0]!))) return new Folder(paths[0]!)
   return new Spread(paths, null, problem => io.say(`Warning: ${problem}`))
 }
