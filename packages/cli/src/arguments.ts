@@ -70,7 +70,11 @@ export function parseArguments<Table extends FlagTable>(
     if (text === undefined) return rejected(`the flag --${name} needs a value`, FAILED)
     if (flag.isBytes !== true && !isText(text)) return rejected(`--${name} must be UTF-8`)
     const value = flag.parse(text)
-    if (!value.ok) return rejected(`--${name} ${value.reason}, not "${text}"`, value.status)
+    if (!value.ok) {
+      // Reasons that the server's flags share name the text themselves.
+      const instead = value.reason.includes(`"${text}"`) ? '' : `, not "${text}"`
+      return rejected(`--${name} ${value.reason}${instead}`, value.status)
+    }
     values[name] = value.value
   }
   return accepted({ flags: values as FlagValues<Table>, rest, beforeDashes, given, help: given.has('help') })

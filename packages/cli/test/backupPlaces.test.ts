@@ -1,6 +1,7 @@
 import { Folder, Spread } from '@kvorum/backup'
 import t from 'tap'
 import { placeToRead, placeToWrite } from '#src/backup/places.js'
+import { backUp } from './backingUp.js'
 import { record } from './fakes.js'
 
 const SHARES = { '000001-full.db.share': '', '000001.json': '' }
@@ -20,4 +21,9 @@ t.test('an empty name is not the working directory', async t => {
   await t.rejects(placeToWrite(io, [''], { data: null, parity: null }), empty)
   await t.rejects(placeToWrite(io, ['a', '', 'c'], { data: null, parity: 1 }), empty)
   await t.rejects(placeToRead(io, ['a', '']), empty)
+})
+
+t.test('a period that is none is quoted once', async t => {
+  t.match(await backUp(0, 1, 'a', '--keep=30'), { said: /such as 30d or 12h, not "30"\.$/ })
+  t.match(await backUp(0, 1, 'a', '--keep=6M'), { said: /such as 180d\.$/ })
 })
