@@ -60,6 +60,10 @@ t.test('a line that is none is named, and what came before it stays', async t =>
     ['{"key":7,"value":"1"}', /line 2 has no "key"/],
     ['{"key":"a","value":null}', /line 2 has no "value"/],
     ['{"key":"a","value":{"base64":"?"}}', /line 2 has no "value"/],
+    ['{"key":"a","value":"caf\udcc3', /line 2 is not JSON: it does not end with }, so it was cut short/],
+    ['{\n  "key": "a",\n  "value": "1"\n}', /line 2 starts an object of several lines; .* jq -c \. /],
+    ['[\n  {"key":"a","value":"1"}\n]', /line 2 starts an array; .* jq -c '\.\[\]' /],
+    ['[{"key":"a","value":"1"}]', /line 2 starts an array/],
     ['null', /line 2 has no "key"/],
     ['{\0"\0k\0', /line 2 is not UTF-8: save the file as UTF-8/],
   ]

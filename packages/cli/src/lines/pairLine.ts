@@ -20,7 +20,12 @@ const written = (bytes: Uint8Array): string | { readonly base64: string } => {
 
 /** The end of a sentence that begins with the line's number says what is wrong. */
 export function parsePairLine(line: string): Parsed<Pair> {
+  // First, because a cut may fall inside a character.
+  if (line.startsWith('{"') && !/\},?$/.test(line.trimEnd()))
+    return rejected('is not JSON: it does not end with }, so it was cut short or broken into several lines')
   if (!isText(line) || /^\ufffe|\0/.test(line)) return rejected(`is not UTF-8: ${SAVE_AS_UTF8}`)
+  if (line.trim() === '{') return rejected(`starts an object of several lines; ${onePerLine('.')}`)
+  if (/^\s*\[\s*(\{|$)/.test(line)) return rejected(`starts an array; ${onePerLine("'.[]'")}`)
   let found: unknown
   try {
     found = JSON.parse(line)
@@ -34,6 +39,9 @@ export function parsePairLine(line: string): Parsed<Pair> {
   if (valueBytes === null) return rejected('has no "value" that is text or {"base64":"..."}')
   return accepted({ key: keyBytes, value: valueBytes })
 }
+
+const onePerLine = (filter: string): string =>
+  `each line must be one {"key":"...","value":"..."}, which jq -c ${filter} makes of it`
 
 function bytesOf(found: unknown): Uint8Array | null {
   if (typeof found === 'string') return isText(found) ? Buffer.from(found, 'utf8') : null
