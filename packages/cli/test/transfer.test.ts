@@ -64,6 +64,7 @@ t.test('a line that is none is named, and what came before it stays', async t =>
     ['{\n  "key": "a",\n  "value": "1"\n}', /line 2 starts an object of several lines; .* jq -c \. /],
     ['[\n  {"key":"a","value":"1"}\n]', /line 2 starts an array; .* jq -c '\.\[\]' /],
     ['[{"key":"a","value":"1"}]', /line 2 starts an array/],
+    ['{"key":"YQ==","mod_revision":2,"version":1,"value":"Yg=="}', /line 2 has "mod_revision" .* in base64/],
     ['null', /line 2 has no "key"/],
     ['{\0"\0k\0', /line 2 is not UTF-8: save the file as UTF-8/],
   ]

@@ -33,6 +33,11 @@ export function parsePairLine(line: string): Parsed<Pair> {
     return rejected('is not JSON; a line is {"key":"...","value":"..."}')
   }
   const { key, value } = (found ?? {}) as { readonly key?: unknown; readonly value?: unknown }
+  if (typeof key === 'string' && isBase64(key) && Object.hasOwn(found!, 'mod_revision'))
+    return rejected(
+      'has "mod_revision" like the output of get -w json, whose keys and values are in base64; ' +
+        'convert it with jq -c \'{key: {base64: .key}, value: {base64: (.value // "")}}\', or remove that field if they are text',
+    )
   const [keyBytes, valueBytes] = [bytesOf(key), bytesOf(value)]
   if (keyBytes === null || keyBytes.length === 0)
     return rejected('has no "key" that is text or {"base64":"..."}')
