@@ -156,6 +156,16 @@ t.test('the next member is asked where one is behind the backup', async t => {
   t.equal(await fetchFrom(compacted.io, globals('--endpoints=a:1'))(5, null), 'compacted')
 })
 
+t.test('a member that is down does not hide why another one has refused a backup', async t => {
+  const down = [new KvorumError('ERR_KV_NOT_CONNECTED', 'no server can be reached')]
+  const fetched = (...past: (readonly object[])[]): Promise<unknown> =>
+    fetchFrom(record({ past }).io, globals('--endpoints=a:1,b:2'))(5, null)
+  await t.rejects(fetched([{ revision: '4' }], down), /a:1 is at revision 4, behind the backup/)
+  await t.rejects(fetched([new KvorumError('ERR_KV_TIMEOUT', 'timed out')], down), /timed out/)
+  await t.rejects(fetched(down, [{ revision: '4' }]), /b:2 is at revision 4/)
+  await t.rejects(fetched(down, down), /no server can be reached/)
+})
+
 t.test('history waits for the newest version, although etcd 3.4 reports progress before it', async t => {
   const kv = pair('k', 'v')
   const { io, out } = record({

@@ -21,7 +21,7 @@ export const fetchFrom =
     const [known = '', file = ''] = begun?.file.split(' ') ?? []
     const endpoints = endpointsOf(globals)
     const order = endpoints.includes(known) ? [known, ...endpoints.filter(each => each !== known)] : endpoints
-    let problem: unknown = new Error('no endpoint is given')
+    let problem: unknown = null
     for (const endpoint of order) {
       const request = endpoint === known && begun !== null ? { since, file, offset: begun.offset } : { since }
       try {
@@ -33,13 +33,16 @@ export const fetchFrom =
         await stream.close()
       } catch (error) {
         if (codeOf(error) === 'ERR_KV_COMPACTED') return 'compacted'
+        // The answer of a member says more than that another one is down.
+        if (problem !== null && codeOf(error) === 'ERR_KV_NOT_CONNECTED' && codeOf(problem) !== codeOf(error))
+          continue
         problem =
           codeOf(error) === 'ERR_KV_UNIMPLEMENTED'
             ? new Error(`${endpoint} is an etcd or an older kvorum. Back it up with kvorum snapshot save.`)
             : error
       }
     }
-    throw problem
+    throw problem ?? new Error('no endpoint is given')
   }
 
 interface Stream {
