@@ -91,6 +91,8 @@ export interface MemberReport {
   readonly lastDamage?: string | null
   /** Why its last scheduled backup failed. Null or absent: it succeeded, or the member makes no backups. */
   readonly backupFailure?: string | null
+  /** Why one of the directories of that backup could not be written. Null or absent: all of them could. */
+  readonly backupLeftOut?: string | null
   /** Its view of the others. */
   readonly peers: readonly { readonly id: string; readonly isConnected: boolean }[]
   readonly replicas: readonly ReplicaReport[]

@@ -146,6 +146,8 @@ t.test('the doctor finds one cause for each trouble', async t => {
     ['clockDiffers', { time: '2026-01-01T00:00:09.000Z' }],
     ['certificateEnds', { certificatesEnd: '2026-01-03T00:00:00.000Z' }],
     ['backupFailed', { backupFailure: 'no space left on device' }],
+    ['backupFailed', { backupFailure: 'too few directories', backupLeftOut: 'read-only file system' }],
+    ['backupDegraded', { backupLeftOut: 'read-only file system' }],
     ['watchersSlow', { slowWatchers: 1 }],
     ['notReady', { isReady: false, problems: ['group 1 is loading'] }],
     ['linkBroken', { peers: [{ id: '3', isConnected: false }] }],

@@ -1,5 +1,14 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { connect, op, type KvorumClient } from '@kvorum/client'
 import t, { type Test } from 'tap'
@@ -190,3 +199,30 @@ t.test('A member backs up by itself, over directories of which one may be lost',
   rmSync(folders[1]!, { recursive: true })
   t.strictSame((await restored(t, folders[0]!, folders[2]!)).texts, ['app one'])
 })
+
+t.test(
+  'A scheduled backup that has to leave out a directory is reported until it no longer does',
+  async t => {
+    const directory = temporaryDirectory(t)
+    const link = join(directory, 'link')
+    const pointTo = (target: string): void => {
+      symlinkSync(target, `${link}.new`)
+      renameSync(`${link}.new`, link)
+    }
+    mkdirSync(join(directory, 'disk'))
+    writeFileSync(join(directory, 'file'), '')
+    pointTo('disk')
+    const paths = [join(directory, '1'), link, join(directory, '3')]
+    const flags = [`--backup-dirs=${paths.join()}`, '--backup-parity=1', '--backup-interval=1s']
+    const cluster = await Cluster.start(t, { nodes: 1, flags })
+    const read = async (path: string): Promise<string> =>
+      (await fetch(`${cluster.nodes[0]!.plan.clientUrl}${path}`)).text()
+    pointTo('file')
+    await holds('the finding', async () =>
+      /"backupDegraded".*not in all directories: .*link/.test(await read('/cluster')),
+    )
+    t.match(await read('/metrics'), /^kvorum_backup_failing 1$/m)
+    pointTo('disk')
+    await holds('a complete backup', async () => /^kvorum_backup_failing 0$/m.test(await read('/metrics')))
+  },
+)

@@ -22,7 +22,7 @@ export class BackupMetrics {
     })
     this.#failing = new Gauge({
       name: 'kvorum_backup_failing',
-      help: '1 if the last attempt at a backup failed. Only with --backup-dirs.',
+      help: '1 if the last attempt at a backup failed, even in just one of its directories. Only with --backup-dirs.',
       registers,
     })
     this.#due.set(Date.now() / 1000)

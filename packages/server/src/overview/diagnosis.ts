@@ -188,6 +188,7 @@ function ownTroubles(report: MemberReport, now: number): About[] {
     ...wrongClock(report, now),
     ...oldCertificate(report, now),
     ...failedBackup(report),
+    ...degradedBackup(report),
     ...slowWatchers(report),
     ...notReady(report),
   ]
@@ -303,6 +304,15 @@ function failedBackup({ backupFailure }: MemberReport): About[] {
     'backupFailed',
     `Its last backup failed: ${backupFailure.replace(/\.$/, '')}.`,
     'Fix the cause, and check the directories in --backup-dirs. The member tries again within a minute',
+  )
+}
+
+function degradedBackup({ backupFailure, backupLeftOut }: MemberReport): About[] {
+  if (backupFailure || !backupLeftOut) return []
+  return warning(
+    'backupDegraded',
+    `Its last backup succeeded, but not in all directories: ${backupLeftOut.replace(/\.$/, '')}.`,
+    'Fix that directory, and rebuild its files: kvorum backup verify --repair. This warning ends with the next backup',
   )
 }
 

@@ -35,6 +35,9 @@ export interface OverviewSources {
   readonly quotas: Quotas | null
 }
 
+/** How the last scheduled backup went. */
+type BackupState = Required<Pick<MemberReport, 'backupFailure' | 'backupLeftOut'>>
+
 /** Who takes longer is shown as silent. */
 const ANSWER_MS = 800
 /** Several who ask at the same time cost as much as one. */
@@ -56,7 +59,7 @@ export class Overview {
   readonly #times: RevisionTimes
   readonly #tls: () => TlsStatus
   readonly #quotas: Quotas | null
-  #backupFailure: string | null = null
+  #backups: BackupState = { backupFailure: null, backupLeftOut: null }
   #latest: { readonly at: number; readonly report: Promise<ClusterReport> } | null = null
 
   constructor(
@@ -80,9 +83,8 @@ export class Overview {
     this.#vitals.close()
   }
 
-  /** Why the last scheduled backup failed; null if it succeeded. */
-  setBackupFailure(reason: string | null): void {
-    this.#backupFailure = reason
+  setBackupState(state: BackupState): void {
+    this.#backups = state
   }
 
   cluster(): Promise<ClusterReport> {
@@ -139,7 +141,7 @@ export class Overview {
       this.#tls(),
       this.#quotas?.uses() ?? [],
     )
-    return { ...report, lastDamage: this.#events.lastDamage(), backupFailure: this.#backupFailure }
+    return { ...report, lastDamage: this.#events.lastDamage(), ...this.#backups }
   }
 
   async #gather(): Promise<ClusterReport> {

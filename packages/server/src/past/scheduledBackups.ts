@@ -38,6 +38,8 @@ export class ScheduledBackups {
   readonly #keyFile: string
   readonly #gone = new AbortController()
   readonly #metrics: BackupMetrics
+  /** Why a directory was left out of the last backup, which succeeded in the others. */
+  #leftOut: string | null = null
   #timer: NodeJS.Timeout | undefined
 
   constructor(edge: Edge, { name, encryptionKeyFile }: ServerConfig, plan: BackupPlan, registry: Registry) {
@@ -46,7 +48,10 @@ export class ScheduledBackups {
     this.#keyFile = encryptionKeyFile
     const paths = plan.directories.map(path => join(path, name))
     const { parity } = plan
-    const warn = (problem: string): void => edge.logger.warn({}, problem)
+    const warn = (problem: string): void => {
+      this.#leftOut = problem
+      edge.logger.warn({}, problem)
+    }
     this.#place =
       parity === 0 ? new Folder(paths[0]!) : new Spread(paths, { data: paths.length - parity, parity }, warn)
     this.#metrics = new BackupMetrics(registry, plan.everyMs)
@@ -80,6 +85,7 @@ export class ScheduledBackups {
       }
       // Otherwise a restored cluster would read all its data at each retry, only to be refused.
       checkCluster(this.#place, pieces.at(-1), this.#edge.node.cluster.toString(16))
+      this.#leftOut = null
       const keepMs = this.#plan.keepMs > 0 ? this.#plan.keepMs : null
       const piece = await takeMakingRoom(
         {
@@ -106,8 +112,8 @@ export class ScheduledBackups {
   }
 
   #setFailure(reason: string | null): void {
-    this.#metrics.setFailing(reason !== null)
-    this.#edge.overview.setBackupFailure(reason)
+    this.#metrics.setFailing(reason !== null || this.#leftOut !== null)
+    this.#edge.overview.setBackupState({ backupFailure: reason, backupLeftOut: this.#leftOut })
   }
 
   readonly #fetch: Fetch = async since => {
