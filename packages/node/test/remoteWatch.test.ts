@@ -137,6 +137,27 @@ t.test('an event comes a few round trips after its write', async t => {
   }
 })
 
+t.test('a new watch does not wait for the history of a busy shard beside an idle one', async t => {
+  const cluster = five({ limits: { pageBytesMax: 600 } })
+  const earlier = new Load(cluster, ['a'])
+  for (let round = 0; round < 300; round++) earlier.write()
+  earlier.ended()
+  watchAll(cluster, 1)
+  allCreated(cluster, 1)
+  const revision = revisionOfWrite(cluster.ask(cluster.nodes[0]!, put('a', 'new')))
+  const answered = cluster.now
+  cluster.until(() => cluster.nodes.every(node => seen(node, 1).length > 0))
+  t.ok(cluster.now - answered <= 20, `${cluster.now - answered} ms of virtual time`)
+  for (const node of cluster.nodes) t.strictSame(seen(node, 1), [`${revision} a=new`])
+
+  watchAll(cluster, 2, { startRevision: 1 })
+  const all = [...earlier.ended().sure, `${revision} a=new`]
+  for (const node of cluster.nodes) {
+    cluster.until(() => seen(node, 2).length >= all.length)
+    t.strictSame(seen(node, 2), all, 'a later watcher still gets that history')
+  }
+})
+
 t.test('watches from the past, with what was replaced', async t => {
   const cluster = five({ limits: { pageBytesMax: 600 } })
   const load = new Load(cluster)

@@ -12,7 +12,7 @@ import { lagsAfterSnapshot } from '../state/lag.js'
 import type { Turn } from '../state/state.js'
 import { isAnyBeyondRepair } from '../store/repairs.js'
 import { waitsForGap } from './asking.js'
-import { createShardHub, isUnused, type ShardHub } from './hub.js'
+import { createShardHub, isUnused, type ShardHub, type Watcher } from './hub.js'
 import { servedMachine } from './hubState.js'
 import { leaveOut, type Interest } from './interest.js'
 import { nameOf } from './leaveDense.js'
@@ -213,6 +213,13 @@ function readNext(turn: Turn, hub: ShardHub, { watch }: Merging): void {
   const to = watch.emitted
   const { interest } = remote
   if (remote.told >= to || interest === null) return
+  const unwanted = unwantedUpTo(hub, remote.told, to)
+  if (unwanted > remote.told) {
+    remote.told = unwanted
+    hub.recent = createRecent(unwanted)
+    turn.state.hub.remote.hasNews = true
+    if (unwanted === to) return
+  }
   const from = remote.told + 1
   remote.reading = true
   readRemote(turn, remote.shards, { from, to, ...interest }, (later, page) => {
@@ -230,4 +237,24 @@ function readNext(turn: Turn, hub: ShardHub, { watch }: Merging): void {
       publishLost(hub, from, to)
     } else remote.again = later.now + later.state.options.heartbeatMs
   })
+}
+
+/**
+ * The last revision up to `to` that lies before the start of every watcher; `told` if there is none after that. A new hub begins at
+ * the promise of its idlest shard, and the others may have a long history since then.
+ */
+function unwantedUpTo(hub: ShardHub, told: Revision, to: Revision): Revision {
+  let unwanted = to
+  // Usually the first watcher ends this loop.
+  for (const { next } of watchersOf(hub)) {
+    unwanted = Math.min(unwanted, next - 1)
+    if (unwanted <= told) return told
+  }
+  return unwanted
+}
+
+function* watchersOf({ behind, ranges, points }: ShardHub): Generator<Watcher> {
+  yield* behind
+  yield* ranges
+  for (const watchers of points.values()) yield* watchers
 }
