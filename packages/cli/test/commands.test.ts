@@ -346,6 +346,18 @@ t.test('nodes are found by the SRV records of a domain', async t => {
   t.match(none, { status: 1, err: /example.org has no SRV records _etcd-client-ssl._tcp.example.org and/ })
 })
 
+t.test('an SRV record with the target "." names no endpoint', async t => {
+  const services = {
+    // As node:dns reports it.
+    '_etcd-client-ssl._tcp.example.com': [{ host: '', port: 0 }],
+    '_etcd-client._tcp.example.com': [{ host: 'b.example.com', port: 1 }],
+  }
+  const { recorder } = await play('get k -d example.com', { services })
+  t.strictSame(recorder.connects[0]?.endpoints, ['http://b.example.com:1'])
+  const secure = await play('get k -d example.com --insecure-discovery=false', { services })
+  t.match(secure, { status: 1, err: /example.com has no SRV records _etcd-client-ssl/ })
+})
+
 t.test('protobuf is the answer as it came', async t => {
   const answers = { [RANGE]: { kvs: [pair('k', 'v')], count: '1' } }
   const recorder = record({ answers })

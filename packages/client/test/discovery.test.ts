@@ -151,6 +151,11 @@ t.test('records: TLS first, weights, priorities, names', async t => {
   dns.zone[SECURE] = 'ENODATA'
   t.same(await found(false), [{ endpoint: 'http://b.example.com:1', weight: 1 }])
   t.same(await found(true), [], 'TLS was asked for')
+  for (const name of ['', '.']) {
+    dns.zone[SECURE] = [{ ...record, name, port: 0 }]
+    t.same(await found(false), [{ endpoint: 'http://b.example.com:1', weight: 1 }], 'TLS is not offered')
+    t.same(await found(true), [], 'but was asked for')
+  }
   dns.zone[SECURE] = 'ETIMEOUT'
   await t.rejects(found(false), { code: 'ETIMEOUT' }, 'perhaps there are some')
 })

@@ -41,7 +41,8 @@ export async function lookUp(
 /** A name server that does not answer has not said that there are none: without TLS nobody is to go on for that. */
 async function recordsOf(name: string, resolve: ResolveSrv): Promise<readonly SrvRecord[]> {
   try {
-    return await resolve(name)
+    // The target "." means that the service is not offered (RFC 2782). Node reports it as an empty name.
+    return (await resolve(name)).filter(record => record.name !== '' && record.name !== '.')
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOTFOUND' || code === 'ENODATA') return []
