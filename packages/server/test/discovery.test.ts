@@ -96,6 +96,22 @@ t.test('what keeps it from being found is told', async t => {
   }
 })
 
+t.test('a name server that fails has not said that there are no members', async t => {
+  for (const code of ['ECONNREFUSED', 'ETIMEOUT', 'ESERVFAIL']) {
+    const fail = (record: string) =>
+      Promise.reject(Object.assign(new Error(record), { code: record.includes('-ssl') ? 'ENOTFOUND' : code }))
+    const found = await agreed(configFor('http://127.0.0.1:1'), {
+      lookUp: fail,
+      services: fail,
+      withinMs: 400,
+    })
+    t.match(found, {
+      ok: false,
+      reason: new RegExp(`members of example cannot be looked up .*${code}.*Check the name server`),
+    })
+  }
+})
+
 t.test('where the cluster is cut is checked with the members that were found', async t => {
   const names = await dns(t)
   const keys = Array.from({ length: LIMITS.shardsPerNodeMax }, (_, at) => String(1e6 + at)).join()

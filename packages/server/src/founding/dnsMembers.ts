@@ -18,6 +18,9 @@ const SERVICES = [
   { service: 'etcd-server', secure: false },
 ] as const
 
+/** With any other code, DNS has not said whether there are records. */
+const NO_RECORDS: ReadonlySet<string> = new Set(['ENOTFOUND', 'ENODATA'])
+
 /** The members that DNS names, as etcd reads them: each record is one, and this node is the one at its own advertised address. */
 export async function dnsMembers(
   { name, advertisePeerUrls }: ServerConfig,
@@ -46,9 +49,11 @@ async function urlsOf(
 ): Promise<Parsed<readonly string[]>> {
   const urls: string[] = []
   const problems: string[] = []
+  let isUnclear = false
   for (const { service, secure } of SERVICES) {
     const record = `_${service}${suffix === '' ? '' : `-${suffix}`}._tcp.${domain}`
     const places = await inTime(names.services(record), until)
+    isUnclear ||= typeof places === 'string' && !NO_RECORDS.has(places)
     if (typeof places === 'string') problems.push(`${record}: ${places}`)
     else if (!places.some(isOffered)) problems.push(`${record}: not offered`)
     else
@@ -58,9 +63,13 @@ async function urlsOf(
           .map(({ name, port }) => hrefOf({ host: hostIn(name, domain), port, secure })),
       )
   }
-  return urls.length > 0
-    ? accepted([...new Set(urls)].sort())
-    : rejected(`--discovery-srv: there are no members in DNS for ${domain} (${problems.join('; ')}).`)
+  if (urls.length > 0) return accepted([...new Set(urls)].sort())
+  const details = problems.join('; ')
+  return rejected(
+    isUnclear
+      ? `--discovery-srv: the members of ${domain} cannot be looked up (${details}). Check the name server and the domain.`
+      : `--discovery-srv: there are no members in DNS for ${domain} (${details}).`,
+  )
 }
 
 /** Names in DNS end with a dot, those in URLs do not. */
