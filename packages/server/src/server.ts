@@ -193,6 +193,7 @@ async function startNode(
   const setup = {
     ...nodeSetup(config, logger, fatal, tls.peers, diskTimes, parts.again),
     ...skipped,
+    names: parts.names ?? SYSTEM_NAMES,
     peerTallies,
     questions,
   }

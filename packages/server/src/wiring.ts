@@ -1,5 +1,6 @@
 import type { ClusterId, KvNode, Level, Member, NodeId } from '@kvorum/model'
 import { foundedBy } from './founding/founders.js'
+import type { Names } from './founding/names.js'
 import { idRuleOf, memberIdOf, type IdRule } from './identity.js'
 import type { ServerConfig } from './config/config.js'
 import type { PeerTls, TransportEvents } from '@kvorum/peer'
@@ -24,6 +25,8 @@ export interface NodeSetup {
   readonly level?: Level | null
   /** Runs the discovery that was skipped because the directory has a log; absent: none was skipped. */
   readonly discover?: () => Promise<ServerConfig>
+  /** Looks up the hosts of peer URLs; absent: the system does. */
+  readonly names?: Names
   readonly logger: Logger
   /** How the members speak TLS; null: they do not. */
   readonly peerTls: PeerTls | null

@@ -78,6 +78,25 @@ t.test('a new member that stops before it has any state finds the cluster again'
   await founder.stop()
 })
 
+t.test('a member that DNS lists by name is not told at a restart that its address has changed', async t => {
+  const root = t.testdir()
+  const port = await freePort()
+  const warningsAt = async (address: string): Promise<string> => {
+    const warnings: string[] = []
+    const services = (record: string) =>
+      Promise.resolve(record.includes('-ssl') ? [] : [{ name: 'one.kvorum', port }])
+    const server = await start(root, port, [port], [], {
+      logger: { ...SILENT, warn: (_, text) => void warnings.push(text) },
+      names: { ...namesOf([port], address), services },
+    })
+    await server.stop()
+    return warnings.join()
+  }
+  t.notMatch(await warningsAt('127.0.0.1'), /member update/, 'the first start')
+  t.notMatch(await warningsAt('127.0.0.1'), /member update/, 'the second')
+  t.match(await warningsAt('127.0.0.2'), /member update/, 'the name is that of another machine now')
+})
+
 t.test('an IPv6 address from DNS is written as in a peer URL', async t => {
   const config = configOf('--name=x', '--initial-advertise-peer-urls=http://[fd00::7]:2380')
   const found = await dnsMembers(

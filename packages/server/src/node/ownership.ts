@@ -1,7 +1,9 @@
 import type { NodeId } from '@kvorum/model'
 import type { ServerConfig } from '../config/config.js'
-import type { Logger } from '../logging.js'
+import { SYSTEM_NAMES } from '../founding/names.js'
 import type { FoundingSettings } from '../founding/record.js'
+import { compareUrls } from '../founding/sameAddress.js'
+import type { NodeSetup } from '../wiring.js'
 
 /** A member as the data directory knows it. The name is '' until it has started. */
 export interface KnownMember {
@@ -59,16 +61,23 @@ export function claimsAnother(
         'members. Check --data-dir.'
 }
 
+/** A restart does not wait long for DNS, since only a warning depends on it. */
+const LOOK_UP_MS = 500
+
 /** Tells what counts where the settings of a first start say something else by now. `settings`: of a founder, those of it. */
-export function tellWhatCounts(
-  config: ServerConfig,
-  logger: Logger,
+export async function tellWhatCounts(
+  { config, logger, names = SYSTEM_NAMES }: NodeSetup,
   members: readonly KnownMember[],
   self: NodeId,
   settings: FoundingSettings | null,
-): void {
+): Promise<void> {
   const own = members.find(({ id }) => id === self)
-  const hasMoved = own !== undefined && !share(own.peerUrls, config.advertisePeerUrls)
+  // The first start accepts another name for the same address, and the cluster keeps that name.
+  const hasMoved =
+    own !== undefined &&
+    !share(own.peerUrls, config.advertisePeerUrls) &&
+    (await compareUrls(own.peerUrls, config.advertisePeerUrls, { ...names, withinMs: LOOK_UP_MS })).kind !==
+      'same'
   if (hasMoved)
     logger.warn(
       { peerUrls: own.peerUrls, flag: config.advertisePeerUrls },

@@ -65,7 +65,7 @@ async function ownPlace(
   directory: DirectoryIdentity,
   store: string,
 ): Promise<Place> {
-  const { config, logger } = setup
+  const { config } = setup
   const found = await metaRowIn(engine)
   const meta = found === 'damaged' ? null : found
   const recorded = await recordedFounding(store)
@@ -74,7 +74,7 @@ async function ownPlace(
   const members = knownMembers(meta, founders?.founded.members ?? [])
   const problem = claimsAnother(config, members, self)
   if (problem !== null) throw new StartError(problem)
-  tellWhatCounts(config, logger, members, self, founders?.settings ?? null)
+  await tellWhatCounts(setup, members, self, founders?.settings ?? null)
   if (founders !== null) {
     const { founded, settings } = founders
     if (recorded === null) await recordFounding(store, settings)
