@@ -17,6 +17,7 @@ import {
 import {
   DEFAULT_BALANCE,
   NodeRuntime,
+  REFUSAL_SENTENCES,
   type NodeInitial,
   type RecoveredGroup,
   type TransportPort,
@@ -240,6 +241,16 @@ async function startRuntime(
     if (damage === null) markDamaged(places.state)
     damage ??= `The state store is damaged: ${problem}`
   }
+  // An empty directory that found nobody at its start took its founder's id, which may have been replaced long ago.
+  // This directory was never that member, so it starts over like any other that the cluster does not know.
+  const isUnknownFounder = (): boolean =>
+    config.autoReplace && bootstrap.joined === null && log.log.admitted === null
+  const end = (reason: string): void =>
+    fatal(
+      reason === REFUSAL_SENTENCES.removedMember && isUnknownFounder()
+        ? REFUSAL_SENTENCES.otherDirectory
+        : reason,
+    )
   const peers = new Map(
     bootstrap.nodes.filter(({ id }) => id !== self).map(({ id, peerUrls }) => [id, peerUrls.map(addressOf)]),
   )
@@ -306,7 +317,7 @@ async function startRuntime(
       ),
       clock: { monotonic: () => performance.now(), wall: () => Date.now() },
       logger,
-      fatal: reason => (damage === null ? fatal(reason) : again(damage)),
+      fatal: reason => (damage === null ? end(reason) : again(damage)),
       addition: peerUrls => (config.autoJoin ? additionOf(peerUrls, config.strictReconfigCheck) : null),
       removal: peerUrls => deadMembers?.removalFor(peerUrls) ?? null,
       transport: async events => {
