@@ -78,3 +78,22 @@ t.test('a replaced founder that finds nobody at its start replaces itself later'
   await until(() => isReady(again), 'the new member')
   t.not(again.node.self, c.node.self)
 })
+
+t.test('a listed server that has to wait for a running cluster does not found another', async t => {
+  const { start } = await site(t)
+  const founders = await Promise.all(FOUNDERS.map(name => start(name, FOUNDERS, ['--auto-join'])))
+  const [a, , c] = founders as [RunningServer, RunningServer, RunningServer]
+  await until(() => founders.every(isReady), 'the founders')
+  await c.stop()
+
+  // Nobody is added while c is down. The line comes once for each search, and the first search is the short one.
+  let searches = 0
+  const info = (_: object, text: string): void =>
+    void (searches += Number(text.startsWith('waiting for a member')))
+  let hasStarted = false
+  const starting = start('d', ['a', 'b', 'd'], ['--auto-join'], { logger: { ...SILENT, info } })
+  void starting.then(() => (hasStarted = true))
+  await until(() => hasStarted || searches > 1, 'the end of the first search')
+  await start('c', FOUNDERS, ['--auto-join'])
+  t.equal((await starting).node.cluster, a.node.cluster)
+})

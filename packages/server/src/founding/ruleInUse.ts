@@ -11,6 +11,20 @@ const ANSWER_MS = 1_000
  * keeps its ids. Then a founder that starts late finds its place, and one whose directory was wiped is recognised.
  */
 export async function ruleInUse(config: ServerConfig, tls: PeerTls | null): Promise<IdRule> {
+  return (await rulesOfOthers(config, tls)).flat().includes('lengths') ? 'lengths' : 'etcd'
+}
+
+/** Whether most of the other listed members run in another cluster. The one that these settings found could not begin. */
+export async function isShutOut(config: ServerConfig, tls: PeerTls | null): Promise<boolean> {
+  const others = await rulesOfOthers(config, tls)
+  return others.filter(found => found.includes('otherCluster')).length > others.length / 2
+}
+
+/** For each peer URL of each other member: by which rule it is in the cluster of these settings. Null: no answer. */
+function rulesOfOthers(
+  config: ServerConfig,
+  tls: PeerTls | null,
+): Promise<(IdRule | 'otherCluster' | null)[][]> {
   const { initialCluster, initialClusterToken: token, advertisePeerUrls } = config
   const others = initialCluster.filter(({ peerUrls }) => peerUrls.join() !== advertisePeerUrls.join())
   const asks = async (url: string, peerUrls: readonly string[], rule: IdRule) =>
@@ -25,13 +39,12 @@ export async function ruleInUse(config: ServerConfig, tls: PeerTls | null): Prom
       ANSWER_MS,
       tls,
     )
-  const isOlder = async (url: string, peerUrls: readonly string[]): Promise<boolean> => {
-    if ((await asks(url, peerUrls, 'etcd')) !== 'otherCluster') return false
-    const answer = await asks(url, peerUrls, 'lengths')
-    return answer !== null && answer !== 'otherCluster'
+  const ruleAt = async (url: string, peerUrls: readonly string[]) => {
+    for (const rule of ['etcd', 'lengths'] as const) {
+      const answer = await asks(url, peerUrls, rule)
+      if (answer !== 'otherCluster') return answer === null ? null : rule
+    }
+    return 'otherCluster' as const
   }
-  const found = await Promise.all(
-    others.flatMap(({ peerUrls }) => peerUrls.map(url => isOlder(url, peerUrls))),
-  )
-  return found.includes(true) ? 'lengths' : 'etcd'
+  return Promise.all(others.map(({ peerUrls }) => Promise.all(peerUrls.map(url => ruleAt(url, peerUrls)))))
 }

@@ -4,7 +4,7 @@ import { decodeMetaRow, FIRST_MAP, formerMember, META_ROW, seatOf, type MetaRow 
 import type { StateEngine } from '@kvorum/storage'
 import { foundersDirectory, type DirectoryIdentity } from '../founding/founders.js'
 import { recordedFounding, recordFounding } from '../founding/record.js'
-import { ruleInUse } from '../founding/ruleInUse.js'
+import { isShutOut, ruleInUse } from '../founding/ruleInUse.js'
 import { replacedStores } from '../replacement/unusableStore.js'
 import { foundersSetup, StartError, type NodeSetup } from '../wiring.js'
 import { bootstrapOf } from './bootstrap.js'
@@ -46,6 +46,8 @@ export async function findPlace(
       replacedStores(config.dataDir).length === 0
     const place = isFounder ? await placeAmongRunning(setup) : await newcomer(setup, null)
     if (place !== null) return place
+    // A running cluster may need longer than that to let it in. As a founder it would stay outside for good.
+    if (await isShutOut(config, setup.peerTls)) return newcomer(setup, null)
   }
   // Looked at before, unless there was a log that turned out to hold nothing.
   if (!setup.members.some(({ id }) => id === self))
