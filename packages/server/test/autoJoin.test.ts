@@ -97,3 +97,14 @@ t.test('a listed server that has to wait for a running cluster does not found an
   await start('c', FOUNDERS, ['--auto-join'])
   t.equal((await starting).node.cluster, a.node.cluster)
 })
+
+t.test('a server that gives up waiting does not claim that nobody has answered', async t => {
+  const { start } = await site(t)
+  const now = performance.now.bind(performance)
+  let skippedMs = 0
+  t.capture(performance, 'now', () => now() + skippedMs)
+  const logger = { ...SILENT, info: () => void (skippedMs += 60_000) }
+  await t.rejects(start('d', FOUNDERS, ['--auto-replace'], { logger }), {
+    message: /has not let this server join.*while a voting member is down.*--dead-node-after/,
+  })
+})

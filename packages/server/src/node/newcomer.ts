@@ -21,14 +21,19 @@ const LOOK_FIRST_MS = 5_000
 export const NOBODY_TO_JOIN =
   '--initial-cluster-state=existing needs --initial-cluster with members of the cluster to join.'
 
+/** A member that says "later" cannot be told from one that says nothing. */
+const notLetIn = ({ autoJoin, autoReplace }: ServerConfig, urls: readonly string[]): string =>
+  `The cluster at ${urls.join(', ')} has not let this server join within ${LOOK_MS / 1000} seconds. ` +
+  'Check that its members can be reached and have a leader.' +
+  (autoJoin ? ' They add nobody while a voting member is down.' : '') +
+  (autoReplace ? ' They replace a member at another address only after --dead-node-after.' : '')
+
 /** The place of a member that was added, or adds itself. */
 export async function newcomer(setup: NodeSetup, directory: DirectoryIdentity | null): Promise<Place> {
   const others = othersOf(setup.config)
   if (others.length === 0) throw new StartError(NOBODY_TO_JOIN)
   const answer = await askMembers(setup, others, directory, LOOK_MS)
-  if (answer === null) {
-    throw new StartError(`No member of the cluster to join answered at ${others.join(', ')}.`)
-  }
+  if (answer === null) throw new StartError(notLetIn(setup.config, others))
   if (directory !== null && (answer.node !== directory.nodeId || answer.cluster !== directory.clusterId)) {
     throw new StartError(
       'The data directory belongs to a different member from the one that was added with these peer URLs: ' +
@@ -97,7 +102,10 @@ async function askMembers(
     // A refusal proves that the cluster exists, so this server must not start as a founder.
     if (refusal === null && performance.now() > until) return null
     if (round % ROUNDS_PER_LINE === 0)
-      logger.info({ asked: urls.length }, 'waiting for a member of the cluster to answer')
+      logger.info(
+        { asked: urls.length },
+        'waiting for a member of the cluster to answer, or to let this server join',
+      )
     await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
   }
 }
