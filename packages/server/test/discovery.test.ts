@@ -65,6 +65,8 @@ t.test('an SRV record with the target "." says that the service is not offered',
 })
 
 t.test('the flags', async t => {
+  t.match(configOf('--discovery-srv-name=blue').doubts, [/no effect without --discovery-srv/])
+  t.strictSame(configOf('--discovery-srv=example', '--discovery-srv-name=blue').doubts, [])
   t.strictSame(configOf('--discovery-srv=example', '--discovery-srv-name=blue').discovery, {
     kind: 'dns',
     domain: 'example',

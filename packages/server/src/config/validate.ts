@@ -8,7 +8,7 @@ import { parseLogOutputs } from './logFlags.js'
 import { withoutIdleTls } from './idleTls.js'
 import { parseInitialCluster } from './initialCluster.js'
 import { splitKeysProblem } from './splitKeys.js'
-import { validateDiscovery } from './validateDiscovery.js'
+import { idleDiscovery, validateDiscovery } from './validateDiscovery.js'
 import { parseQuotas } from './quotaFlags.js'
 import { parseRates } from './rateFlags.js'
 import { parseTracing } from './tracingFlags.js'
@@ -173,7 +173,7 @@ export function validate(values: FlagValues): Parsed<ServerConfig> {
     rates: rates.value,
     quotas: quotas.value,
     services: services.value,
-    doubts: [...idle.warnings, ...vagueUrls(addresses.value)],
+    doubts: [...idle.warnings, ...vagueUrls(addresses.value), ...idleDiscovery(values)],
   })
 }
 

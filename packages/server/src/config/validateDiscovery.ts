@@ -3,6 +3,12 @@ import type { DiscoveryService } from '../founding/registry.js'
 import { accepted, rejected, type Parsed } from './flag.js'
 import type { FlagValues } from './flags.js'
 
+/** A warning if half of the settings for DNS discovery is missing. A new member would then found a cluster of its own. */
+export const idleDiscovery = (values: FlagValues): readonly string[] =>
+  values['discovery-srv-name'] !== '' && values['discovery-srv'] === ''
+    ? ['--discovery-srv-name has no effect without --discovery-srv, which names the domain.']
+    : []
+
 /** Null: the flags name the members themselves. */
 export function validateDiscovery(values: FlagValues): Parsed<Discovery | null> {
   const { 'discovery-srv': domain, 'discovery-token': token, 'discovery-endpoints': endpoints } = values
