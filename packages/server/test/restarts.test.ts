@@ -220,7 +220,7 @@ t.test('nothing tells whose directory it is', async t => {
   await first.server.stop()
   await t.rejects(start(copy, listen, '--name=a'), {
     message:
-      /^The data directory belongs to member [0-9a-f]+ of cluster .* the --initial-\.\.\. flags of its first/,
+      /^The data directory belongs to member [0-9a-f]+ of cluster .* the --initial-\.\.\. flags of its first.*member remove [0-9a-f]+/,
   })
   const again = await start(copy, listen, '--name=a', '--initial-cluster-token=one')
   t.strictSame(idsOf(again), ids)

@@ -74,7 +74,7 @@ t.test('a founder that lost its data starts with its old flags once it was repla
 t.test('members without the flag let nobody add itself', async t => {
   const cluster = await Cluster.start(t, { nodes: 1 })
   const uninvited = await another(cluster, 'n2', [AUTO_JOIN])
-  await refused(t, uninvited, /Add the member first: `kvorum member add/)
+  await refused(t, uninvited, /Add the member first: `kvorum member add.* peer URLs are http:/)
   t.equal((await membersOf(cluster)).length, 1)
 })
 

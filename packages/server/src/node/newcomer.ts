@@ -98,7 +98,8 @@ async function askMembers(
     if (told !== undefined) return told
     const refused = answers.find(answer => answer.kind === 'refused')
     if (refused !== undefined) refusal ??= { reason: refused.reason, finalAt: performance.now() + retryMs }
-    if (refusal !== null && performance.now() >= refusal.finalAt) throw new StartError(refusal.reason)
+    if (refusal !== null && performance.now() >= refusal.finalAt)
+      throw new StartError(`${refusal.reason} This server's peer URLs are ${request.peerUrls.join(', ')}.`)
     // A refusal proves that the cluster exists, so this server must not start as a founder.
     if (refusal === null && performance.now() > until) return null
     if (round % ROUNDS_PER_LINE === 0)

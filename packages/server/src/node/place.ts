@@ -100,8 +100,9 @@ async function ownPlace(
 }
 
 const nothingTells = ({ nodeId, clusterId }: DirectoryIdentity): string =>
-  `The data directory belongs to member ${hex(nodeId)} of cluster ${hex(clusterId)}, but does not say ` +
-  'which one that is. Use the --initial-... flags of its first start, or check --data-dir.'
+  `The data directory belongs to member ${hex(nodeId)} of cluster ${hex(clusterId)}, but has no member ` +
+  'list yet. Use the --initial-... flags of its first start, or check --data-dir. If it could never join because of a wrong peer URL, ' +
+  `run \`kvorum member remove ${hex(nodeId)}\`, and start again with a new directory.`
 
 /** The state has a member's name once it has started; until then it goes by that of --initial-cluster. */
 function knownMembers(meta: MetaRow | null, founders: readonly KnownMember[]): readonly KnownMember[] {
