@@ -346,6 +346,8 @@ export const LIMITS = {
   catchUpEventsMax: 50_000,
   /** After a split, watchers move on to the shards that they watch. With less, they would move again for each split of a series. */
   regroupAfterMs: 1_000,
+  /** Revisions that are read from shards elsewhere although no watcher wants them. Each one delays a new watcher's first event. */
+  unwantedRevisionsMax: 0,
   /** Long polls and event streams of /kv at one node, and the text that waits for all their clients: each may be slow. */
   httpListenersMax: 10_000,
   httpEventBytesMax: 128 * MiB,

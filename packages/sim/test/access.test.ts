@@ -136,7 +136,7 @@ t.test(
     t.ok(share(({ faults }) => faults.disk.rowRotChance > 0) > 0.5)
     t.ok(share(({ cluster }) => cluster.learnersMax > 1) > 0.5)
     t.ok(share(({ workload }) => workload.sessionsEnd) > 0.3)
-    t.equal(NEWEST_DRAW, 19)
+    t.equal(NEWEST_DRAW, 20)
   },
 )
 

@@ -214,6 +214,8 @@ export interface NodeLimits {
   readonly lostPeerWaitMs: Millis
   /** Infinity: watchers stay with all parts of a shard that was split, as in older releases. */
   readonly regroupAfterMs: Millis
+  /** Infinity: a new hub of shards elsewhere reads all history since its idlest shard's promise, as in older releases. */
+  readonly unwantedRevisionsMax: number
   readonly snapshotSilenceMs: Millis
   /** Applied entries after which the log's start is purged (etcd: --snapshot-count). */
   readonly snapshotEntries: number

@@ -214,7 +214,7 @@ function readNext(turn: Turn, hub: ShardHub, { watch }: Merging): void {
   const { interest } = remote
   if (remote.told >= to || interest === null) return
   const unwanted = unwantedUpTo(hub, remote.told, to)
-  if (unwanted > remote.told) {
+  if (unwanted - remote.told > turn.state.options.limits.unwantedRevisionsMax) {
     remote.told = unwanted
     hub.recent = createRecent(unwanted)
     turn.state.hub.remote.hasNews = true

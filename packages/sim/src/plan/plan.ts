@@ -123,6 +123,7 @@ export function planRun(seed: number, options: PlanOptions = {}): RunPlan {
       lagEntriesMax: tuning.lagEntriesMax ?? (draw < 15 ? Infinity : LIMITS.lagEntriesMax),
       lostPeerWaitMs: draw < 17 ? Infinity : LIMITS.lostPeerWaitMs,
       regroupAfterMs: draw < 18 ? Infinity : LIMITS.regroupAfterMs,
+      unwantedRevisionsMax: draw < 20 ? Infinity : LIMITS.unwantedRevisionsMax,
       snapshotSilenceMs: tuning.snapshotSilenceMs ?? LIMITS.snapshotSilenceMs,
       snapshotPageRowsMax: tuning.snapshotPageRowsMax ?? tuning.pageRowsMax,
       pageBytesMax: tuning.pageBytesMax,

@@ -48,10 +48,11 @@ export interface SwarmOptions {
  *    17   followers that have lost the connection to their leader campaign early
  *    18   after a split, watchers move on to the shards that they watch
  *    19   level 12: followers witness the leadership when they ask for revisions or promises
+ *    20   watches of shards elsewhere skip the history that no watcher wants
  */
-export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19] as const
+export const DRAWS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20] as const
 export type Draw = (typeof DRAWS)[number]
-export const NEWEST_DRAW: Draw = 19
+export const NEWEST_DRAW: Draw = 20
 
 export interface ClusterOptions {
   readonly nodes: number
