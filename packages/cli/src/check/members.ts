@@ -1,7 +1,7 @@
-import { KvorumError } from '@kvorum/client'
 import { LIMITS, utf8, type Revision } from '@kvorum/model'
 import type { pb } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
+import { unless } from '../follow/failures.js'
 import { askEndpoint, type EndpointAnswer } from '../everyEndpoint.js'
 import { connectOptions, type GlobalValues } from '../globals.js'
 import type { Io } from '../io.js'
@@ -42,16 +42,12 @@ export async function checkMembers(io: Io, globals: GlobalValues): Promise<Clust
 
 /** For each shard that some voter lacks, the names of the members that hold it. */
 async function placedShards(connection: Connection): Promise<string[][]> {
-  try {
-    const { shards, nodes } = await connection.call('kvorum.v1.Shard/List', { serializable: true })
-    return shards
-      .filter(({ replica_ids: ids }) => nodes.some(node => !node.is_learner && !ids.includes(node.node_id)))
-      .map(({ replica_ids: ids }) => nodes.filter(node => ids.includes(node.node_id)).map(({ name }) => name))
-  } catch (error) {
-    // An etcd has no shards.
-    if (error instanceof KvorumError && error.code === 'ERR_KV_UNIMPLEMENTED') return []
-    throw error
-  }
+  const asked = connection.call('kvorum.v1.Shard/List', { serializable: true })
+  // An etcd has no shards.
+  const { shards = [], nodes = [] } = (await unless(asked, 'ERR_KV_UNIMPLEMENTED')) ?? {}
+  return shards
+    .filter(({ replica_ids: ids }) => nodes.some(node => !node.is_learner && !ids.includes(node.node_id)))
+    .map(({ replica_ids: ids }) => nodes.filter(node => ids.includes(node.node_id)).map(({ name }) => name))
 }
 
 async function newestRevision(connection: Connection): Promise<Revision> {
