@@ -43,14 +43,18 @@ async function mirrored(plan: MirrorPlan, watch: readonly object[], fail: readon
   }
   const connection = await source.io.connect({ endpoints: [] } as never)
   let told = ''
+  let cause: unknown
   const end = mirror(connection, { call } as unknown as Connection, plan, {
     copied: keys => (told += `${keys} `),
     again: async (reason, failures) => void (told += `${reason} (${failures}) `),
   }).then(
     () => 'ended',
-    (error: unknown) => (error as Error).message,
+    (error: unknown) => {
+      cause = (error as Error).cause
+      return (error as Error).message
+    },
   )
-  return { writes, end: await end, told, asked: source.calls }
+  return { writes, end: await end, cause, told, asked: source.calls }
 }
 
 t.test('what is there, then the changes, revision by revision', async t => {
@@ -76,10 +80,9 @@ t.test('a write whose fate is unknown is sent again; a refused one ends the mirr
   t.strictSame(again.writes, ['+x1'])
   t.equal(again.told, 'timed out (1) timed out (2) 1 ')
   const denied = new KvorumError('ERR_KV_PERMISSION_DENIED', 'permission denied')
-  t.equal(
-    (await mirrored({ ...PLAN, from: 5 }, [{ events: [put('a1', '6')] }], [denied])).end,
-    'The destination refused to write the key "x1".',
-  )
+  const refused = await mirrored({ ...PLAN, from: 5 }, [{ events: [put('a1', '6')] }], [denied])
+  t.equal(refused.end, 'The destination refused to write the key "x1".')
+  t.equal((refused.cause as Error).message, 'permission denied')
   const compacted = await mirrored({ ...PLAN, from: 5 }, [{ canceled: true, compact_revision: '7' }])
   t.match(compacted.end, /the changes before revision 7 have been compacted/)
   t.match(compacted.end, /--name and --replace/, 'a plain restart would miss the deletions')
