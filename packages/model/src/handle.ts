@@ -136,6 +136,8 @@ export interface NodeStatus {
   readonly applied: Index
   readonly revision: Revision
   readonly learner: boolean
+  /** The groups in which this member is still to get its vote. With --replicas, shards are not listed. */
+  readonly awaitingVote?: readonly GroupId[]
   /** Logical bytes of all versions kept (what the quota counts), and bytes of the state store on disk. */
   readonly logicalBytes: number
   readonly diskBytes: number

@@ -3,6 +3,7 @@ import { toldVersion } from '@kvorum/placement'
 import type { Raft } from '@kvorum/raft'
 import { admissionProblem } from './members/identity.js'
 import { highestLevelOf } from './members/levels.js'
+import { groupsAwaitingVote } from './members/ownVotes.js'
 import { isUnchecked } from './state/checking.js'
 import { headerTerm } from './state/headers.js'
 import { isLagging, lagsAfterMove } from './state/lag.js'
@@ -45,6 +46,7 @@ export function statusOf(
     applied: told?.machine.applied ?? 0,
     revision,
     learner: isPlacing(meta) ? isLearnerMember(state) : meta !== undefined && isLearner(meta),
+    awaitingVote: groupsAwaitingVote(state),
     logicalBytes: bytesHeld(state),
     quotaBytes: state.options.maintenance.quotaBytes,
     alarms: known?.alarms.active ?? [],

@@ -18,6 +18,7 @@ import {
   watchResponseBytes,
   type ClientRequest,
   type ClientResult,
+  type GroupId,
   type Compare,
   type ErrorCode,
   type GroupStatus,
@@ -93,6 +94,7 @@ export class FakeNode implements KvNode {
   watchRefusal: WatchRefusal | null = null
   counters: Record<string, number> = {}
   learner = false
+  awaitingVote: GroupId[] = []
   /** How the other member is seen in the list of shards. */
   other = { learner: false, connected: true }
   size = { logicalBytes: 1000, diskBytes: 5000, quotaBytes: 2048 }
@@ -319,6 +321,7 @@ export class FakeNode implements KvNode {
       ...this.log,
       revision: this.revision,
       learner: this.learner,
+      awaitingVote: this.awaitingVote,
       ...this.size,
       level: this.level,
       highestLevel: this.level,

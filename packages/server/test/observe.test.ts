@@ -1,6 +1,6 @@
 import { Registry } from 'prom-client'
 import t from 'tap'
-import { NO_LEASE, utf8, type StageTimes, type WatchEvent } from '@kvorum/model'
+import { groupId, NO_LEASE, utf8, type StageTimes, type WatchEvent } from '@kvorum/model'
 import type { LogPort, StorePort } from '@kvorum/node'
 import { SILENT } from '@kvorum/server'
 import { closeEdge, createEdge, edgeLimits } from '#src/edge/edge.js'
@@ -195,4 +195,14 @@ t.test('paths beside the gateway, and wrong methods', async t => {
   t.match((await ask('/readyz?verbose&exclude=non_learner')).text, /\[\+\]non_learner excluded/)
   const origin = await fetch(`${server.url}/version`, { method: 'OPTIONS' })
   t.equal(origin.status, 200)
+})
+
+t.test('a new member is not ready until it has its vote in every group', async t => {
+  await using server = await running()
+  server.node.awaitingVote = [groupId(2), groupId(3)]
+  const early = await fetch(`${server.url}/readyz`)
+  t.equal(early.status, 503)
+  t.match(await early.text(), '[-]non_learner failed: this member has no vote in group 2 yet')
+  server.node.awaitingVote = []
+  t.equal(await (await fetch(`${server.url}/readyz`)).text(), 'ok\n')
 })

@@ -45,6 +45,14 @@ function whoElseLeads({ node, state }: Edge): string | null {
   return `${member?.name || leader.toString(16)} leads`
 }
 
+/** Operators and orchestrators stop the next member once this one is ready, so its vote has to count by then. */
+function missingVote({ node }: Edge): string | null {
+  const { learner, awaitingVote = [] } = node.status()
+  if (learner) return 'this node is a learner'
+  const [first] = awaitingVote
+  return first === undefined ? null : `this member has no vote in group ${first} yet`
+}
+
 const CHECKS = {
   serializable_read: edge => probe(edge, true),
   linearizable_read: edge => probe(edge, false),
@@ -53,7 +61,7 @@ const CHECKS = {
     if (alarms.some(({ alarm }) => alarm === 'corrupt')) return Promise.resolve('alarm activated: CORRUPT')
     return Promise.resolve(groups.some(group => group.quarantined) ? 'a replica is quarantined' : null)
   },
-  non_learner: edge => Promise.resolve(edge.node.status().learner ? 'this node is a learner' : null),
+  non_learner: edge => Promise.resolve(missingVote(edge)),
   /** The node's own opinion: it has a leader it can reach and its state machine keeps up. */
   caught_up: edge => {
     if (edge.state.leaving) return Promise.resolve('stopping')
