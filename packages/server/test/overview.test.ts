@@ -306,6 +306,20 @@ t.test('the doctor finds shards with too few replicas, if there are members for 
   t.same(found(THREE.slice(0, 2), 3), [])
 })
 
+t.test('a replica that is being rebuilt is missing until it has the data', async t => {
+  const found = (from: string) =>
+    diagnose(
+      facts([...THREE, member('4', WELL)], {
+        shards: [{ id: 1, leader: '1', replicas: '124'.split('') } as never],
+        plan: { replicas: 3, automatic: true, steps: [] },
+        movingFrom: new Map([[1, from.split('')]]),
+      }),
+    ).map(({ code }) => code)
+  t.strictSame(found('129'), ['replicasMissing'], 'the third was on a member that has been removed')
+  t.strictSame(found('12'), ['replicasMissing'], 'there were only two')
+  t.strictSame(found('123'), [], 'an ordinary move')
+})
+
 t.test('the doctor finds a shard whose majority was on members that have been removed', async t => {
   const found = (from: string, leader: string) =>
     diagnose(

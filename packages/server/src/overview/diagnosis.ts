@@ -53,7 +53,7 @@ export function diagnose(facts: Facts): Finding[] {
     ...brokenLinks(told, facts),
     ...about(null, clusterTroubles(facts)),
     ...about(null, orphanedShards(facts, facts.movingFrom)),
-    ...about(null, missingReplicas(facts, facts.plan?.replicas ?? 0)),
+    ...about(null, missingReplicas(facts, facts.plan?.replicas ?? 0, facts.movingFrom)),
     ...about(null, oneZoneShards(facts)),
   ]
   return findings.sort((a, b) => RANKS[a.severity] - RANKS[b.severity])
