@@ -12,7 +12,7 @@ export async function withDiscovery(io: Io, globals: GlobalValues): Promise<Glob
   ]
   const found = await Promise.all(
     services.map(async ({ scheme, service }) =>
-      (await io.resolveService(service))
+      (await io.resolveService(service, globals['command-timeout']))
         // The target ".", which Node reports as an empty name, means that the service is not offered (RFC 2782).
         .filter(({ host }) => host !== '')
         .map(({ host, port }) => `${scheme}://${host}:${port}`),

@@ -77,7 +77,7 @@ export interface Io {
   readonly askSecret: ((prompt: string) => Promise<string>) | null
   /** The metrics of a server, as text. */
   readMetrics(endpoint: string, options: ConnectOptions): Promise<string>
-  /** What the SRV records of a name say; nothing where there are none. */
-  resolveService(name: string): Promise<readonly ServiceAddress[]>
+  /** What the SRV records of a name say; nothing where there are none. Rejects if there is no answer in time. */
+  resolveService(name: string, timeoutMs: number): Promise<readonly ServiceAddress[]>
   connect(options: ConnectOptions): Promise<Connection>
 }

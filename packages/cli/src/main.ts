@@ -140,7 +140,8 @@ const io: Io = {
   now: () => performance.now(),
   askSecret: process.stdin.isTTY ? askSecret : null,
   readMetrics: async (endpoint, options) => (await import('./readMetrics.js')).readMetrics(endpoint, options),
-  resolveService: async name => (await import('./resolveService.js')).resolveService(name),
+  resolveService: async (name, timeoutMs) =>
+    (await import('./resolveService.js')).resolveService(name, timeoutMs),
   // A server has no use for the client, and would wait for it to be loaded.
   connect: async options => (await import('./connect.js')).connect(options),
 }
