@@ -118,7 +118,9 @@ export async function run(io: Io, given: readonly string[]): Promise<number> {
 function report(io: Io, thrown: unknown): number {
   const error = thrown instanceof Explained ? thrown.cause : thrown
   io.say(`Error: ${error instanceof Error ? error.message : String(error)}`)
-  const more = effectOf(error) ?? ADVICE[String(codeOf(error))]
+  const more =
+    effectOf(error, thrown instanceof Explained ? thrown.ifUnknown : undefined) ??
+    ADVICE[String(codeOf(error))]
   if (more !== undefined) io.say(more)
   if (thrown instanceof Explained) io.say(thrown.message)
   return codeOf(error) === 'ERR_KV_AUTH_FAILED' ? NOT_LET_IN : FAILED
@@ -132,13 +134,13 @@ const ADVICE: Readonly<Record<string, string>> = {
 const codeOf = (error: unknown): unknown =>
   error instanceof Error && 'code' in error ? error.code : undefined
 
+const CHECK_FIRST = 'The write may have been applied, or may still be. Check before you retry it.'
+
 /** What a KvorumError says of a write; its class is loaded only where a client is. */
-function effectOf(error: unknown): string | undefined {
+function effectOf(error: unknown, ifUnknown = CHECK_FIRST): string | undefined {
   const outcome = error instanceof Error && 'outcome' in error ? error.outcome : undefined
   if (outcome === 'applied') return 'The write was applied; only the response was lost.'
-  return outcome === 'unknown'
-    ? 'The write may have been applied, or may still be. Check before you retry it.'
-    : undefined
+  return outcome === 'unknown' ? ifUnknown : undefined
 }
 
 function unknown(io: Io, first: string, second: string): number {

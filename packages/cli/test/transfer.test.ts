@@ -154,6 +154,10 @@ t.test('an import that the server refuses names the lines', async t => {
   })
   const tooLarge = new KvorumError('ERR_KV_REQUEST_TOO_LARGE', 'too large')
   t.match(await failingFrom(3, tooLarge, ['import'], script), { err: 'stopped at line 202. All earlier' })
+  const lost = Object.assign(new Error('timed out'), { outcome: 'unknown' })
+  t.match(await failingFrom(1, lost, ['import'], script), {
+    err: /^Error: timed out\nThe write may have been applied, or may still be\. It is safe to run the import again\.\nThe import stopped/,
+  })
 })
 
 t.test('export warns that keys lose their leases', async t => {
@@ -162,6 +166,16 @@ t.test('export warns that keys lose their leases', async t => {
     status: 0,
     err: 'Warning: leases are not exported, so 2 keys will no longer expire after an import. The first is "lock/1".',
   })
+})
+
+t.test('import warns once about fields that it ignores', async t => {
+  const input = '{"key":"a","value":"1"}\n{"key":"b","value":"2","ttl":60}\n{"key":"c","value":"3","lease":7}'
+  const { status, err } = await play(['import'], { input })
+  t.equal(status, 0)
+  t.equal(
+    err,
+    'Imported 3 keys.\nWarning: only "key" and "value" are imported. Other fields were ignored, such as "ttl" in line 2.',
+  )
 })
 
 t.test('import names Latin-1 as the cause, and takes joined files that each begin with a BOM', async t => {

@@ -10,7 +10,7 @@ import type { GlobalValues } from '../globals.js'
 import { inParts } from '../inParts.js'
 import type { Io } from '../io.js'
 import { keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
-import { pairLine, parsePairLine, type Pair } from '../lines/pairLine.js'
+import { pairLine, parsePairLine, type Pair, type ReadPair } from '../lines/pairLine.js'
 import { startProgress, type Done } from '../progress.js'
 import { withConnection } from '../session.js'
 import { pagesOf } from '../pages.js'
@@ -96,6 +96,7 @@ const importing = defineClientCommand<Record<never, never>, null>({
       const writer = new Writer(connection)
       const size = io.inputBytes()
       let [number, read] = [0, 0]
+      let warning: string | undefined
       for await (const line of io.readLines()) {
         number++
         if (size !== null) read += Buffer.byteLength(line) + 1
@@ -108,15 +109,23 @@ const importing = defineClientCommand<Record<never, never>, null>({
           io.say(`Error: line ${number} ${pair.reason}. The lines before it have been imported.`)
           return BAD_INPUT
         }
+        warning ??= fieldWarning(pair.value, number)
         await writer.put(pair.value, number)
         tell({ amount: writer.written, share: size === null ? undefined : read / Math.max(size, 1) })
       }
       await writer.flush()
       tell(null)
       io.say(`Imported ${keysText(writer.written)}.`)
+      if (warning !== undefined) io.say(warning)
       return DONE
     }),
 })
+
+/** A field such as "ttl" or "lease" looks as if it had an effect. */
+const fieldWarning = ({ otherField }: ReadPair, line: number): string | undefined =>
+  otherField === undefined
+    ? undefined
+    : `Warning: only "key" and "value" are imported. Other fields were ignored, such as ${quote(Buffer.from(otherField))} in line ${line}.`
 
 interface Put {
   readonly line: number
@@ -160,6 +169,7 @@ class Writer {
       throw new Explained(
         error,
         `The import stopped at ${placeOf(tried)}. All earlier lines have been imported.`,
+        'The write may have been applied, or may still be. It is safe to run the import again.',
       )
     })
     this.#puts = []

@@ -9,6 +9,11 @@ export interface Pair {
   readonly value: Uint8Array
 }
 
+export interface ReadPair extends Pair {
+  /** A field of the line other than "key" and "value", if it has any. */
+  readonly otherField: string | undefined
+}
+
 /** One line of JSON: `{"key":"a","value":"b"}`, where bytes that are no UTF-8 stand as `{"base64":"/w=="}`. */
 export const pairLine = ({ key, value }: Pair): string =>
   JSON.stringify({ key: written(key), value: written(value) })
@@ -19,7 +24,7 @@ const written = (bytes: Uint8Array): string | { readonly base64: string } => {
 }
 
 /** The end of a sentence that begins with the line's number says what is wrong. */
-export function parsePairLine(line: string): Parsed<Pair> {
+export function parsePairLine(line: string): Parsed<ReadPair> {
   // First, because a cut may fall inside a character.
   if (line.startsWith('{"') && !/\},?$/.test(line.trimEnd()))
     return rejected('is not JSON: it does not end with }, so it was cut short or broken into several lines')
@@ -42,7 +47,8 @@ export function parsePairLine(line: string): Parsed<Pair> {
   if (keyBytes === null || keyBytes.length === 0)
     return rejected('has no "key" that is text or {"base64":"..."}')
   if (valueBytes === null) return rejected('has no "value" that is text or {"base64":"..."}')
-  return accepted({ key: keyBytes, value: valueBytes })
+  const otherField = Object.keys(found!).find(name => name !== 'key' && name !== 'value')
+  return accepted({ key: keyBytes, value: valueBytes, otherField })
 }
 
 const onePerLine = (filter: string): string =>
