@@ -1,4 +1,4 @@
-import type { GlobalValues } from './globals.js'
+import { commandTimeoutOf, type GlobalValues } from './globals.js'
 import type { Io } from './io.js'
 
 /** Where a domain was named, the endpoints are what its SRV records say. */
@@ -12,7 +12,7 @@ export async function withDiscovery(io: Io, globals: GlobalValues): Promise<Glob
   ]
   const found = await Promise.all(
     services.map(async ({ scheme, service }) =>
-      (await io.resolveService(service, globals['command-timeout']))
+      (await io.resolveService(service, commandTimeoutOf(globals)))
         // The target ".", which Node reports as an empty name, means that the service is not offered (RFC 2782).
         .filter(({ host }) => host !== '')
         .map(({ host, port }) => `${scheme}://${host}:${port}`),

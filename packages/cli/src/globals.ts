@@ -21,7 +21,7 @@ export const GLOBALS = {
     true,
   ),
   'command-timeout': duration('Timeout of a request.', 5000),
-  'dial-timeout': duration('Timeout for connecting.', 2000),
+  'dial-timeout': duration('Timeout for connecting; 0: the same as --command-timeout.', 2000),
   'keepalive-time': duration('Keep-alive interval of idle connections; at least 10s.', 10_000),
   'keepalive-timeout': duration(
     'Time without an answer to a keep-alive before the connection is closed.',
@@ -60,14 +60,20 @@ export const connectOptions = (flags: GlobalValues, endpoints = endpointsOf(flag
   endpoints,
   auth: authOf(flags),
   tls: tlsFilesOf(flags),
-  dialTimeoutMs: flags['dial-timeout'],
-  requestTimeoutMs: flags['command-timeout'],
+  dialTimeoutMs: flags['dial-timeout'] || commandTimeoutOf(flags),
+  requestTimeoutMs: commandTimeoutOf(flags),
   keepAliveMs: flags['keepalive-time'],
   keepAliveTimeoutMs: flags['keepalive-timeout'],
   requestBytesMax: flags['max-request-bytes'],
   responseBytesMax: flags['max-recv-bytes'],
   debug: flags.debug,
 })
+
+/** Checked only when it is needed, because commands that work on files ignore it. */
+export function commandTimeoutOf({ 'command-timeout': ms }: GlobalValues): number {
+  if (ms === 0) throw new Error('--command-timeout must be longer than 0, such as 5s')
+  return ms
+}
 
 /** Null: nobody in particular. Throws where a name has no password and nobody could type one. */
 function authOf({ user, password, 'auth-jwt-token': token }: GlobalValues): ConnectOptions['auth'] {

@@ -261,6 +261,7 @@ t.test('where and how long to ask', async t => {
   t.match(await endpointsOf('get k --command-timeout 1m30s --dial-timeout=250ms', {}), [
     { dialTimeoutMs: 250, requestTimeoutMs: 90_000 },
   ])
+  t.match(await endpointsOf('get k --dial-timeout=0', {}), [{ dialTimeoutMs: 5000 }], 'etcdctl takes 0 too')
   const files = { caFile: '', certFile: '', keyFile: '', insecureSkipVerify: false }
   const tls: readonly (readonly [string, Record<string, string>, object])[] = [
     ['get k --cacert a', {}, { ...files, caFile: 'a' }],
@@ -407,6 +408,7 @@ t.test('misuse is one sentence and a status of etcdctl; failure is status 1', as
     ['get a -w xml', /--write-out must be one of simple, json, table, fields, protobuf, not "xml"/, 4],
     ['get a -w table', /table is not an output format/, 4],
     ['get a --command-timeout 5', /must be a duration such as/, 1],
+    ['get a --command-timeout 0', /--command-timeout must be longer than 0/, 1],
     ['put k v --ignore-value', /--ignore-value cannot be combined/],
     ['put k v --ignore-lease --lease 1', /cannot be combined/],
     ['put k v --lease xyz', /must be a lease id, in hexadecimal/],
