@@ -100,8 +100,13 @@ export function classify(error: ServiceError, kind: CallKind): KvorumError {
   const code: KvorumErrorCode =
     refusal === null ? `ERR_KV_${Status[grpcStatus] ?? 'UNKNOWN'}` : codeOf(refusal)
   const retryable = isWorthRetrying(grpcStatus, refusal, kind) && outcome === 'notApplied'
-  return new KvorumError(code, details, { grpcStatus, outcome, retryable, cause: error })
+  const message = refusal === 'responseTooLarge' && outcome === 'applied' ? RESPONSE_DROPPED : details
+  return new KvorumError(code, message, { grpcStatus, outcome, retryable, cause: error })
 }
+
+/** The server's text advises reading in pages, which does not fit a write. */
+const RESPONSE_DROPPED =
+  'the response was too large to return, but the write was applied; next time, ask for fewer values with it'
 
 function isWorthRetrying(grpcStatus: number, refusal: ErrorCode | null, kind: CallKind): boolean {
   if (refusal === 'tooManyRequests') return true

@@ -1,8 +1,8 @@
 import assert from 'node:assert'
-import { status } from '@grpc/grpc-js'
+import { Metadata, status } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { connect, KvorumClient, KvorumError, type ConnectOptions } from '@kvorum/client'
-import { codec, type InProcessCalls } from '@kvorum/protocol'
+import { codec, ERRORS, OUTCOME_HEADER, type InProcessCalls } from '@kvorum/protocol'
 import { Leadership } from '#src/recipes/election.js'
 import { again } from '#src/recipes/place.js'
 import { FakeServer, until } from './fakeServer.js'
@@ -119,6 +119,18 @@ t.test('a write whose response is larger than the client takes was applied', asy
   await t.rejects(db.put('k', 'v', { prevKv: true }), { outcome: 'applied', ...tooLarge })
   t.equal(server.count(PUT), 1)
   await t.rejects(db.get('k'), { outcome: 'notApplied', ...tooLarge })
+})
+
+t.test('a write whose response the server could not keep is not advised to read in pages', async t => {
+  const { server, db } = await start(t, { exactlyOnce: false })
+  const metadata = new Metadata()
+  metadata.set(OUTCOME_HEADER, 'applied')
+  const refusal = { code: status.RESOURCE_EXHAUSTED, details: ERRORS.responseTooLarge.text, metadata }
+  server.unary(PUT, () => refusal)
+  server.unary('etcdserverpb.KV/Range', () => refusal)
+  const code = 'ERR_KV_RESPONSE_TOO_LARGE'
+  await t.rejects(db.put('k', 'v'), { code, outcome: 'applied', message: /but the write was applied/ })
+  await t.rejects(db.get('k'), { code, message: /read it in pages/ })
 })
 
 t.test('a server that refuses a request in the same words has not applied it', async t => {
