@@ -73,3 +73,12 @@ t.test('the old members stay ready while a new one gets its votes', async t => {
     t.strictSame([...unready], [], JSON.stringify(options))
   }
 })
+
+t.test('a new member that the others cannot reach says what to check', async t => {
+  const cluster = threeShards()
+  cluster.until(() => cluster.nodes.every(isReady))
+  cluster.isLost = (_parcel, to) => to === nodeId(4n)
+  const added = addMember(cluster)
+  cluster.run(1_000)
+  t.match(statusOf(added.state, () => 0).problems[0], /check that the others can reach its peer URL/)
+})
