@@ -22,6 +22,8 @@ export interface StreamSource {
 const RETRY_MS = 250
 /** The watch id in the answer to a progress request, which is meant for all watches of the stream. */
 const ALL_WATCHES = -1n
+/** A token that is refused so often in a row has not merely expired. */
+const NEW_TOKENS_MAX = 10
 
 /**
  * A watch that outlives the servers it is on: it goes on after the last revision that it has shown or that was reported as
@@ -34,6 +36,7 @@ export async function* watchResponses(
 ): AsyncGenerator<pb.WatchResponse, void, undefined> {
   let next = request.start_revision ?? 0
   let quietUntil = 0
+  let newTokens = 0
   for (;;) {
     try {
       const stream = await source.stream('etcdserverpb.Watch/Watch')
@@ -42,8 +45,13 @@ export async function* watchResponses(
       stream.send({ create_request: { ...request, start_revision: start, progress_notify: true } })
       control.askProgress = () => stream.send({ progress_request: {} })
       for await (const response of stream) {
-        if (response.created && !response.canceled) next ||= (response.header?.revision ?? 0) + 1
-        else if (isPeriodicProgress(response)) {
+        // An open watch does not use its token, so that has often expired by the time it needs another stream.
+        if (response.canceled && stream.renewsToken(response.cancel_reason) && ++newTokens <= NEW_TOKENS_MAX)
+          break
+        if (response.created && !response.canceled) {
+          next ||= (response.header?.revision ?? 0) + 1
+          newTokens = 0
+        } else if (isPeriodicProgress(response)) {
           quietUntil = Math.max(quietUntil, response.header?.revision ?? 0)
           if (request.progress_notify === true) yield response
         } else {

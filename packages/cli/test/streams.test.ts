@@ -9,6 +9,7 @@ import { pair } from './fakes.js'
 const LOST = new KvorumError('ERR_KV_UNAVAILABLE', 'connection dropped', { retryable: true })
 const NOBODY = new KvorumError('ERR_KV_NOT_CONNECTED', 'no server can be reached', { retryable: true })
 const DENIED = new KvorumError('ERR_KV_PERMISSION_DENIED', 'no')
+const EXPIRED = { created: true, canceled: true, cancel_reason: 'invalid auth token' }
 
 /** In a script: nothing more comes until the stream is canceled. */
 const SILENCE = {}
@@ -30,6 +31,7 @@ function source(
       send: request => void requests.push(request),
       halfClose: () => undefined,
       cancel,
+      renewsToken: reason => reason === EXPIRED.cancel_reason,
       [Symbol.asyncIterator]: async function* () {
         for (const each of script) {
           if (each instanceof Error) throw each
@@ -84,6 +86,20 @@ t.test('a watch without events goes on from where it was created', async t => {
   ])
   await collect(watchResponses(streams, { key: Buffer.from('k') }))
   t.match(sent[1], [{ create_request: { start_revision: 5 } }], 'what happened meanwhile is not lost')
+})
+
+t.test('a watch ends if one new token after another is refused', async t => {
+  const refusals = Array.from({ length: 11 }, () => [EXPIRED])
+  const { source: streams, sent } = source('etcdserverpb.WatchResponse', [
+    [EXPIRED],
+    [created(4), LOST],
+    ...refusals,
+  ])
+  const reasons: string[] = []
+  for await (const response of watchResponses(streams, { key: Buffer.from('k') }))
+    reasons.push(response.cancel_reason)
+  t.strictSame(reasons, [EXPIRED.cancel_reason])
+  t.equal(sent.length, 13, 'only refusals in a row count')
 })
 
 t.test('a watch fails where waiting does not help', async t => {

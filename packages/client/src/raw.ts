@@ -22,6 +22,8 @@ export interface RawStream<Request, Response> extends AsyncIterable<Response> {
   /** Tells the server that no more requests will be sent. Responses can still be read. */
   halfClose(): void
   cancel(): void
+  /** Takes the `cancel_reason` of a watch. True if only the token was refused, and the next stream will get a new one. */
+  renewsToken(reason: string): boolean
 }
 
 /**
@@ -68,7 +70,7 @@ export class RawClient {
 
   /** Opens a stream to one server. If the connection is lost, reading rejects, and the caller has to open a new stream. */
   async stream<Name extends RpcName>(name: Name): Promise<RawStream<RawRequest<Name>, RawResponse<Name>>> {
-    const { stream, fail } = await this.#transport.stream(methodNamed(name))
+    const { stream, fail, renewed } = await this.#transport.stream(methodNamed(name))
     return {
       send: request => {
         checkMessage(name, request)
@@ -76,6 +78,7 @@ export class RawClient {
       },
       halfClose: () => void stream.end(),
       cancel: () => stream.cancel(),
+      renewsToken: renewed,
       [Symbol.asyncIterator]: () => responsesOf(stream, fail),
     }
   }
