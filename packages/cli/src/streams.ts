@@ -201,29 +201,47 @@ export async function* rangePieces(
   source: StreamSource,
   request: Init<pb.RangeRequest>,
 ): AsyncGenerator<pb.RangeResponse, void, undefined> {
-  const stream = await source.stream('etcdserverpb.KV/RangeStream')
-  stream.send(request)
-  stream.halfClose()
-  for await (const { range_response: piece } of stream) if (piece !== null) yield piece
+  for await (const { range_response: piece } of download(source, 'etcdserverpb.KV/RangeStream', request))
+    if (piece !== null) yield piece
 }
 
 /** One snapshot of one server; it does not go on elsewhere when that is lost. */
-export async function* snapshotResponses(
+export const snapshotResponses = (
   source: StreamSource,
-): AsyncGenerator<pb.SnapshotResponse, void, undefined> {
-  const stream = await source.stream('etcdserverpb.Maintenance/Snapshot')
-  stream.send({})
-  stream.halfClose()
-  yield* stream
-}
+): AsyncGenerator<pb.SnapshotResponse, void, undefined> =>
+  download(source, 'etcdserverpb.Maintenance/Snapshot', {})
 
 /** A file for a backup, or the rest of one. */
-export async function* pastResponses(
+export const pastResponses = (
   source: StreamSource,
   request: Init<pb.FetchRequest>,
-): AsyncGenerator<pb.FetchResponse, void, undefined> {
-  const stream = await source.stream('kvorum.v1.Past/Fetch')
-  stream.send(request)
-  stream.halfClose()
-  yield* stream
+): AsyncGenerator<pb.FetchResponse, void, undefined> => download(source, 'kvorum.v1.Past/Fetch', request)
+
+/** These are only retryable if the client will log in again for its next stream. */
+const TOKEN_REFUSED: ReadonlySet<string> = new Set([
+  'ERR_KV_AUTH_TOKEN_INVALID',
+  'ERR_KV_AUTH_REVISION_OLD',
+  'ERR_KV_USER_NAME_EMPTY',
+])
+
+/** The responses to one request. It is sent again if its token has expired, as that of an idle shell does. */
+async function* download<Name extends RpcName>(
+  source: StreamSource,
+  name: Name,
+  request: RawRequest<Name>,
+): AsyncGenerator<RawResponse<Name>, void, undefined> {
+  for (let mayRetry = true; ; mayRetry = false) {
+    const stream = await source.stream(name)
+    stream.send(request)
+    stream.halfClose()
+    try {
+      for await (const response of stream) {
+        mayRetry = false
+        yield response
+      }
+      return
+    } catch (error) {
+      if (!mayRetry || !isRetryable(error) || !TOKEN_REFUSED.has(error.code)) throw error
+    }
+  }
 }

@@ -44,4 +44,17 @@ t.test("the command's streams log in again when their token is no longer valid",
     t.match((await watch.next()).value, { canceled: false, events: [{ kv: { version: 2 } }] }, 'an open one')
     await watch.return?.()
   })
+
+  const downloads: Readonly<Record<string, () => AsyncIterable<unknown>>> = {
+    'a range in pieces': () => connection.rangeStream({ key }),
+    'a snapshot': () => connection.snapshot(),
+    'a file for a backup': () => connection.fetchPast({}),
+  }
+  for (const [name, download] of Object.entries(downloads))
+    await t.test(name, async t => {
+      await outdateToken()
+      const pieces: unknown[] = []
+      for await (const piece of download()) pieces.push(piece)
+      t.not(pieces.length, 0)
+    })
 })
