@@ -124,6 +124,22 @@ t.test('who loses the permission while waiting for a lock leaves the queue', t =
   }),
 )
 
+for (const rpc of [LOCK, CAMPAIGN] as const)
+  t.test(`${rpc} leaves the queue when its user may only read any more`, t =>
+    withServer(t, async (caller, server) => {
+      await withUsers(server)
+      await caller.call(rpc, { name, lease: 1n }, await login(caller, 'root'))
+      const second = caller.begin(rpc, { name, lease: 2n }, await login(caller, 'writer'))
+      const refused = fails(t, second.answer, 7, 'etcdserver: permission denied')
+      await waiting(server.node)
+      const { meta } = server.node
+      const permission = { type: 'read', key: bytes('w/'), rangeEnd: bytes('w0') } as const
+      meta.auth = after(meta.auth, { kind: 'roleGrant', role: 'w', permission })
+      await until(() => !server.node.has('w/name/2'), 'its key is deleted')
+      await refused
+    }),
+  )
+
 const LOSSES: readonly AuthCommand[] = [
   { kind: 'userRevokeRole', name: 'writer', role: 'w' },
   { kind: 'userChangePassword', name: 'writer', password: bytes('new') },

@@ -42,7 +42,7 @@ export function guardedNode(
     }
   }
   const openWatch = (receive: (response: WatchResponse) => void): WatchStream =>
-    new GuardedWatch(node, auth, caller, receive)
+    new GuardedWatch(node, auth, caller, receive, requirement())
   return nodeThrough(node, { request, openWatch })
 }
 

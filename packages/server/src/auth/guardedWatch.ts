@@ -1,4 +1,5 @@
 import type {
+  KeyRange,
   KvError,
   KvNode,
   WatchCreate,
@@ -58,6 +59,7 @@ export class GuardedWatch implements WatchStream {
   readonly #auth: AuthService
   readonly #caller: Caller
   readonly #receive: (response: WatchResponse) => void
+  readonly #writes: readonly KeyRange[]
   readonly #inner: WatchStream
   /** Not sent to the node yet. */
   readonly #queue: Asked[] = []
@@ -72,7 +74,15 @@ export class GuardedWatch implements WatchStream {
   #looking = false
   #closed = false
 
-  constructor(node: KvNode, auth: AuthService, caller: Caller, receive: (response: WatchResponse) => void) {
+  /** `ofCall`: what the watching call needs. A lock waits with a watch, and its user must still be allowed to write. */
+  constructor(
+    node: KvNode,
+    auth: AuthService,
+    caller: Caller,
+    receive: (response: WatchResponse) => void,
+    ofCall: Requirement = { kind: 'user' },
+  ) {
+    this.#writes = ofCall.kind === 'keys' ? ofCall.writes : []
     this.#node = node
     this.#auth = auth
     this.#caller = caller
@@ -173,7 +183,7 @@ export class GuardedWatch implements WatchStream {
   }
 
   #watching({ range }: WatchCreate, user: string | null, credential: number): Watching {
-    const requirement: Requirement = { kind: 'keys', reads: [range], writes: [], leases: false }
+    const requirement: Requirement = { kind: 'keys', reads: [range], writes: this.#writes, leases: false }
     return { requirement, user, credential }
   }
 
