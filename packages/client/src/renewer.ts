@@ -39,6 +39,8 @@ export class Renewer {
   #earlier: RenewalStream | null = null
   #running: Promise<void> | null = null
   #stopped = false
+  /** Why the last attempt failed, if another one will hardly do better, as with a password that has changed. */
+  #refusal: KvorumError | null = null
 
   constructor(transport: Transport) {
     this.#transport = transport
@@ -103,10 +105,8 @@ export class Renewer {
     const now = this.#transport.settings.clock.now()
     if (now >= entry.heardAt + entry.renewal.ttlMs) {
       const seconds = entry.renewal.ttlMs / 1_000
-      this.#lose(
-        entry,
-        `lease ${entry.renewal.id} could not be renewed for ${seconds} s and may have expired`,
-      )
+      const text = `lease ${entry.renewal.id} could not be renewed for ${seconds} s and may have expired`
+      this.#lose(entry, text, this.#refusal)
       return
     }
     if (now >= entry.askAt) this.#ask(entry, now)
@@ -119,9 +119,10 @@ export class Renewer {
     this.#stream?.renew(entry.renewal.id, now)
   }
 
-  #lose(entry: Entry, text: string): void {
+  #lose(entry: Entry, text: string, cause: KvorumError | null = null): void {
     this.remove(entry.renewal)
-    entry.renewal.lost(new KvorumError('ERR_KV_LEASE_LOST', text))
+    const message = cause === null ? text : `${text}: ${cause.message}`
+    entry.renewal.lost(new KvorumError('ERR_KV_LEASE_LOST', message, { cause: cause ?? undefined }))
   }
 
   async #run(): Promise<void> {
@@ -131,6 +132,7 @@ export class Renewer {
       try {
         await this.#connection(() => (failures = 0))
       } catch (error) {
+        this.#refusal = error instanceof KvorumError && !error.retryable ? error : null
         if (this.#entries.size > 0) settings.logger.warn({ error }, 'keep-alive lost its server')
       }
       if (this.#stopped || closing.aborted || this.#entries.size === 0) break
@@ -146,6 +148,7 @@ export class Renewer {
     if (this.#entries.size === 0) return open.stream.cancel()
     const stream = new RenewalStream(open, (response, sentAt) => {
       heard()
+      this.#refusal = null
       this.#receive(response, sentAt)
     })
     this.#stream = stream

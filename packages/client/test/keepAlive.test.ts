@@ -180,3 +180,32 @@ t.test('a stream is replaced before it has sent as much as a proxy allows', asyn
   t.match(streams, [{ isOpen: false }, { isOpen: true }])
   t.notOk(leases.some(({ signal }) => signal.aborted))
 })
+
+t.test('a lease that is lost because the password has changed says so', async t => {
+  const server = await FakeServer.start(t)
+  let logins = 0
+  const details = 'etcdserver: authentication failed, invalid user ID or password'
+  server.unary('etcdserverpb.Auth/Authenticate', () =>
+    ++logins === 1 ? { token: 'old' } : { code: 3, details },
+  )
+  server.unary('etcdserverpb.Lease/LeaseGrant', ({ ID }) => ({ ID, TTL: 9 }))
+  server.duplex(KEEP_ALIVE, stream =>
+    stream.emit('error', { code: 16, details: 'etcdserver: invalid auth token' }),
+  )
+  const clock = new ManualClock()
+  const db = await connect({ endpoints: server.endpoint, clock, auth: { username: 'ann', password: 'old' } })
+  t.teardown(() => db.close())
+  const lease = await db.lease(9, { id: 1n })
+  await until(
+    () => logins > 2,
+    'a refused login',
+    undefined,
+    async () => clock.advance(5),
+  )
+  clock.advance(9_000)
+  t.match(lease.signal.reason, {
+    code: 'ERR_KV_LEASE_LOST',
+    message: `lease 1 could not be renewed for 9 s and may have expired: ${details}`,
+    cause: { code: 'ERR_KV_AUTH_FAILED' },
+  })
+})
