@@ -198,3 +198,26 @@ t.test('a revert that fails halfway says what it has changed', async t => {
     'Error: compacted\nThe revert is incomplete: it stopped after setting 100 keys back to revision 5.',
   )
 })
+
+t.test('a revert that is denied a key with a lease says what that needs', async t => {
+  const denied = new KvorumError('ERR_KV_PERMISSION_DENIED', 'denied')
+  const advice =
+    'To give a key its old lease back, you also need write permission for all other keys of that lease.'
+  for (const [lease, said] of [
+    ['7', `Error: denied\n${advice}`],
+    ['0', 'Error: denied'],
+  ]) {
+    const { io, err } = record({ answers: { 'etcdserverpb.KV/Txn': denied } })
+    const past = record({ answers: { 'etcdserverpb.KV/Range': { kvs: [pair('k', 'v', { lease })] } } })
+    const connect: Io['connect'] = async options => {
+      const [now, before] = [await io.connect(options), await past.io.connect(options)]
+      return {
+        ...now,
+        call: (name, request) =>
+          ((request as { revision?: number }).revision === 5 ? before : now).call(name, request),
+      }
+    }
+    t.equal(await run({ ...io, connect }, ['revert', 'k', '--to=5']), 1)
+    t.equal(err(), said)
+  }
+})

@@ -133,6 +133,9 @@ const revert = defineClientCommand<typeof REVERT_FLAGS, Reverted>({
     }),
 })
 
+const LEASE_DENIED =
+  'To give a key its old lease back, you also need write permission for all other keys of that lease.'
+
 async function revertAll(
   io: Io,
   reverter: Reverter,
@@ -145,11 +148,10 @@ async function revertAll(
     await reverter.flush()
     io.say(`Reverted ${keys()} to revision ${to}.`)
   } catch (error) {
-    if (reverter.reverted === 0) throw error
-    throw new Explained(
-      error,
-      `The revert is incomplete: it stopped after setting ${keys()} back to revision ${to}.`,
-    )
+    const notes = reverter.isLeaseDenied ? [LEASE_DENIED] : []
+    if (reverter.reverted > 0)
+      notes.push(`The revert is incomplete: it stopped after setting ${keys()} back to revision ${to}.`)
+    throw notes.length === 0 ? error : new Explained(error, notes.join('\n'))
   } finally {
     for (const key of reverter.withoutLease)
       io.say(`Warning: ${quote(key)} will no longer expire, because its lease has ended.`)

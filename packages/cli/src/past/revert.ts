@@ -16,6 +16,8 @@ export class Reverter {
   readonly tooLarge: Uint8Array[] = []
   /** Keys that were written without the lease that they had. */
   readonly withoutLease: Uint8Array[] = []
+  /** A write that attaches a lease was denied, possibly because of the lease's other keys. */
+  isLeaseDenied = false
   readonly #endedLeases = new Set<bigint>()
   readonly #connection: Connection
   #waiting: Difference[] = []
@@ -61,8 +63,11 @@ export class Reverter {
       })
       if (!succeeded) return false
     } catch (error) {
-      const isLease = error instanceof KvorumError && error.code === 'ERR_KV_LEASE_NOT_FOUND'
-      if (isLease && (await this.#findEndedLeases(group))) return this.#write(group)
+      const code = error instanceof KvorumError ? error.code : null
+      if (code === 'ERR_KV_LEASE_NOT_FOUND' && (await this.#findEndedLeases(group))) return this.#write(group)
+      this.isLeaseDenied =
+        code === 'ERR_KV_PERMISSION_DENIED' &&
+        group.some(each => (each.before?.lease ?? 0n) !== 0n && !hasLost(each))
       throw error
     }
     this.reverted += group.length
