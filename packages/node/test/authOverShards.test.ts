@@ -3,6 +3,7 @@ import {
   encodeShardCommand,
   groupId,
   leaseId,
+  nodeId,
   rangesOf,
   utf8,
   type ClientRequest,
@@ -204,3 +205,22 @@ void t.test('a member with a damaged log of one shard can lead changes', async t
     t.equal(outcome(cluster.ask(node, by(fenceOf(node), addUser(`u${node.id}`)))), 'done')
   }
 })
+
+t.test(
+  'logins and other commands of the meta group go on while a change waits for a shard without a majority',
+  async t => {
+    const cluster = guarded()
+    const meta = cluster.leaderOf(0)!
+    cluster.isLost = parcel => 'group' in parcel && parcel.group === 3
+    t.not(outcome(cluster.ask(meta, by(fenceOf(meta), addUser('u')))), 'done')
+    const { credentialRevision } = meta.state.groups.get(groupId(0))!.machine.meta!.auth.users.get('root')!
+    const token = { user: 'root', hash: 'ab'.repeat(32), credentialRevision, now: 1, expires: 1_000 }
+    t.equal(outcome(cluster.ask(meta, by(fenceOf(meta), change({ kind: 'tokenIssue', ...token })))), 'done')
+    const renewal = change({ kind: 'tokenRenew', hashes: [token.hash], now: 2, expires: 2_000 })
+    t.equal(outcome(cluster.ask(meta, by(fenceOf(meta), renewal))), 'done')
+    const learner = { node: nodeId(4n), peerUrls: ['http://n4'], learner: true, strict: false }
+    const command = encodeMetaCommand({ kind: 'addMember', ...learner })
+    t.equal(outcome(cluster.ask(meta, by(fenceOf(meta), { kind: 'meta', command }))), 'done')
+    t.not(outcome(cluster.ask(meta, by(fenceOf(meta), addUser('v')))), 'done', 'the next change waits too')
+  },
+)

@@ -1,5 +1,5 @@
-import { META_GROUP, rangeContains, type AuthState } from '@kvorum/model'
-import type { SplitOperation } from '@kvorum/placement'
+import { META_GROUP, rangeContains, type AuthState, type ClientRequest } from '@kvorum/model'
+import { decodeMetaCommand, type SplitOperation } from '@kvorum/placement'
 import type { HeldAnswer } from '../calls/authFences.js'
 import { answerCall, openCall } from '../calls/calls.js'
 import { isCrowded } from '../consensus/beatOutbox.js'
@@ -11,9 +11,15 @@ import { routeCall } from './dispatch.js'
 /** Users and roles as the meta group has them here; null while it has no state. */
 export const authOf = (state: NodeState): AuthState | null => metaOf(state)?.auth ?? null
 
+/** Only these have to wait for all shards. If logins did too, one shard without a majority would lock everybody out. */
+function changesRights(request: ClientRequest): boolean {
+  const meta = request.kind === 'meta' ? decodeMetaCommand(request.command) : null
+  return meta?.kind === 'auth' && meta.command.kind !== 'tokenIssue' && meta.command.kind !== 'tokenRenew'
+}
+
 /** Answers in this turn where every shard is known to hold the newest change already. Many shards are checked once for all answers. */
 export function answerWhenFenced(turn: Turn, held: Omit<HeldAnswer, 'fence'>): void {
-  const fence = authOf(turn.state)?.fence ?? 0
+  const fence = changesRights(held.call.request) ? (authOf(turn.state)?.fence ?? 0) : 0
   turn.state.authFences.held.push({ ...held, fence })
   if (isCrowded(turn.state)) turn.state.authFences.moved = true
   else driveAuthChanges(turn)
