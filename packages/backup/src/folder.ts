@@ -6,6 +6,7 @@ import { BackupError, DiskFullError, type NewFile, type Place, type Unlock } fro
 import { plainFile, type ReadableFile } from './readableFile.js'
 
 export const UNFINISHED = '.part'
+export const SHARE = '.share'
 
 /** A backup in a directory: each of its files is a file there. */
 export class Folder implements Place {
@@ -60,11 +61,12 @@ export class Folder implements Place {
     }
   }
 
+  /** Also its share, since a member may have had more or fewer directories when it wrote the file. */
   async remove(name: string): Promise<void> {
-    const path = join(this.name, name)
-    await rm(path, { force: true }).catch((error: unknown) => {
-      throw failed(path, 'removed', error)
-    })
+    for (const path of [join(this.name, name + SHARE), join(this.name, name)])
+      await rm(path, { force: true }).catch((error: unknown) => {
+        throw failed(path, 'removed', error)
+      })
   }
 
   async readNote(name: string): Promise<string | null> {

@@ -6,7 +6,7 @@
  */
 export { chainTo, revisionAt, stretchesOf } from './archive.js'
 export { hashAtEnd } from './checkFile.js'
-export { Folder } from './folder.js'
+export { Folder, SHARE } from './folder.js'
 export { flawAtEnd, inventoryOf, piecesIn, type Inventory } from './inventory.js'
 export { isFullDue, outdated, removePieces } from './keep.js'
 export { takeMakingRoom } from './makeRoom.js'
@@ -15,7 +15,7 @@ export { fileNameOf, isFileName, type Piece, type RevisionTime } from './piece.j
 export { BackupError, type NewFile, type Place } from './place.js'
 export { plainFile, readAt, type ReadableFile } from './readableFile.js'
 export type { Code } from './spread/erasure.js'
-export { SHARE, Spread } from './spread/spread.js'
+export { Spread } from './spread/spread.js'
 export { SpreadFile } from './spread/spreadFile.js'
 export {
   checkCluster,

@@ -448,3 +448,11 @@ t.test('files from before and after a time with parity can be read beside its sh
     await file.close()
   }
 })
+
+t.test('expired shares are removed after a member has gone back to one directory', async t => {
+  const { path, place, take } = rig(t)
+  await take({ place: new Spread([path, `${path}2`], { data: 1, parity: 1 }, problem => t.fail(problem)) })
+  await take()
+  await removePieces(place, outdated(await piecesIn(place), 0, Infinity))
+  t.strictSame(readdirSync(path), ['000002-full.db', '000002.json'])
+})

@@ -1,6 +1,6 @@
 import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { Folder, UNFINISHED } from '../folder.js'
+import { Folder, SHARE, UNFINISHED } from '../folder.js'
 import { LockedError } from '../lock.js'
 import {
   decodePiece,
@@ -18,7 +18,6 @@ import { BLOCK_BYTES, checksumOf, CRC_BYTES, encodeEnd } from './shareFormat.js'
 import { openShare, SpreadFile, type Share } from './spreadFile.js'
 import { sealed, SpreadWriter } from './spreadWriter.js'
 
-export const SHARE = '.share'
 const SEALED_BYTES = CRC_BYTES + BLOCK_BYTES
 
 /**
@@ -136,8 +135,7 @@ export class Spread implements Place {
   }
 
   async remove(name: string): Promise<void> {
-    for (const folder of this.#folders)
-      await Promise.all([folder.remove(name), folder.remove(name + SHARE)]).catch(this.#leftOut)
+    for (const folder of this.#folders) await folder.remove(name).catch(this.#leftOut)
   }
 
   /** An intact copy if there is one; of several, the one that most directories have. */
