@@ -85,7 +85,7 @@ export class Folder implements Place {
       await file.write(Buffer.from(text))
       await file.finish()
     } catch (error) {
-      await file.leave(false).catch(() => undefined)
+      await file.leave(false)
       throw error
     }
   }
@@ -128,7 +128,8 @@ class PartFile implements NewFile {
 
   async leave(keep: boolean): Promise<void> {
     await this.#handle.close().catch(() => undefined)
-    if (!keep) await rm(this.#paths.part, { force: true })
+    // A disk that has failed may refuse this too.
+    if (!keep) await rm(this.#paths.part, { force: true }).catch(() => undefined)
   }
 }
 

@@ -152,3 +152,22 @@ t.test('a directory that is given again through a link is named, and is not take
   await t.rejects(place.lock(), same)
   await t.rejects(place.examineNotes(true), same)
 })
+
+t.test(
+  'a directory that fails in the middle is left out, also if nothing can be removed from it',
+  async t => {
+    const root = t.testdir()
+    const paths = ['a', 'b', 'c'].map(name => join(root, name))
+    const problems: string[] = []
+    const place = new Spread(paths, { data: 2, parity: 1 }, problem => problems.push(problem))
+    const file = await place.create(NAME)
+    await file.write(Buffer.from('kept'))
+    rmSync(paths[0]!, { recursive: true })
+    writeFileSync(paths[0]!, 'no directory')
+    await file.finish()
+    t.strictSame(problems, [`${share(paths[0]!)} cannot be written: it is not a directory.`])
+    const stored = await place.open(NAME)
+    t.equal(String(await stored.read(0, 10)), 'kept')
+    await stored.close()
+  },
+)
