@@ -194,11 +194,12 @@ export class Spread implements Place {
         bad.push({ folder, name, text, state: copy === null ? 'missing' : 'damaged' })
       }
     }
-    if (mend) for (const { folder, name, text } of bad) await folder.writeNote(name, text)
+    if (mend)
+      for (const { folder, name, text } of bad) await folder.writeNote(name, text).catch(this.#leftOut)
     return bad.map(({ folder, name, state }) => `${folder.name}/${name} is ${state}.`)
   }
 
-  /** What is wrong with the shares of a file, a line for each. `mend`: they are made anew. */
+  /** What is wrong with the shares of a file, a line for each. `mend`: they are made anew, where they can be written. */
   async examine(name: string, mend: boolean): Promise<readonly string[]> {
     const file = await this.open(name)
     try {
@@ -221,19 +222,30 @@ export class Spread implements Place {
 
   async #rebuild(name: string, file: SpreadFile, bad: readonly number[]): Promise<void> {
     const folders = this.#foldersFor(name, file, bad)
-    const targets: NewFile[] = []
+    const targets = new Map<number, NewFile>()
+    const each = async (work: (target: NewFile, index: number) => Promise<void>): Promise<void> => {
+      for (const [index, target] of targets)
+        await work(target, index).catch(async (error: unknown) => {
+          this.#leftOut(error)
+          targets.delete(index)
+          await target.leave(false)
+        })
+    }
     try {
-      for (const folder of folders) targets.push(await folder.create(name + SHARE, false))
+      for (const [at, folder] of folders.entries()) {
+        const target = await folder.create(name + SHARE, false).catch(this.#leftOut)
+        if (target !== null) targets.set(bad[at]!, target)
+      }
       for (let stripe = 0; stripe < file.stripes; stripe++) {
         const blocks = file.whole(await file.blocksOf(stripe))
-        await Promise.all(bad.map((index, at) => targets[at]!.write(sealed(blocks[index]!, stripe, index))))
+        await each((target, index) => target.write(sealed(blocks[index]!, stripe, index)))
       }
-      for (const [at, index] of bad.entries()) {
-        await targets[at]!.write(encodeEnd({ ...file.end, index }))
-        await targets[at]!.finish()
-      }
+      await each(async (target, index) => {
+        await target.write(encodeEnd({ ...file.end, index }))
+        await target.finish()
+      })
     } catch (error) {
-      await Promise.allSettled(targets.map(target => target.leave(false)))
+      await Promise.all([...targets.values()].map(target => target.leave(false)))
       throw error
     }
   }

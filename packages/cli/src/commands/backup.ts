@@ -204,20 +204,30 @@ function coverageOf(pieces: readonly Piece[]): string {
 
 /** False: something is still wrong with the shares. A file that is beyond repair does not keep the others from it. */
 async function examined(io: Io, place: Spread, pieces: readonly Piece[], repair: boolean): Promise<boolean> {
-  const bad = [...(await place.examineNotes(repair))]
+  const bad: string[] = []
+  const left: string[] = []
+  const look = async (examine: (mend: boolean) => Promise<readonly string[]>): Promise<void> => {
+    const found = await examine(repair)
+    bad.push(...found)
+    left.push(...(repair && found.length > 0 ? await examine(false) : found))
+  }
+  await look(mend => place.examineNotes(mend))
   const hopeless: string[] = []
   for (const piece of pieces) {
     try {
-      bad.push(...(await place.examine(fileNameOf(piece), repair)))
+      await look(mend => place.examine(fileNameOf(piece), mend))
     } catch (error) {
       if (!(error instanceof BackupError)) throw error
       hopeless.push(error.message)
     }
   }
-  for (const line of bad) io.say(line)
-  if (bad.length > 0) io.say(repair ? 'These files have been rebuilt.' : 'To rebuild them, add --repair.')
+  const rebuilt = bad.filter(line => !left.includes(line))
+  for (const line of rebuilt) io.say(line)
+  if (rebuilt.length > 0) io.say('These files have been rebuilt.')
+  for (const line of left) io.say(line)
+  if (left.length > 0) io.say(repair ? 'These files could not be rebuilt.' : 'To rebuild them, add --repair.')
   for (const line of hopeless) io.say(line)
-  return hopeless.length === 0 && (bad.length === 0 || repair)
+  return hopeless.length === 0 && left.length === 0
 }
 
 /** More than a cluster writes between its last backup and its end. */
