@@ -45,3 +45,21 @@ t.test('a directory that cannot be written does not keep the others from being r
   t.match(left, /a.000002-changes.db.share is missing.*These files could not be rebuilt/s)
   t.notMatch(left, `${lost}/`)
 })
+
+t.test('verify names the directory from which expired files could not be deleted', async t => {
+  const paths = directories(t, 'a', 'b', 'c')
+  const argv = [...paths, '--parity=1']
+  await backUp(0, 1, ...argv)
+  await backUp(1, 2, ...argv)
+  await t.test('while it is read-only', async t => {
+    makeReadOnly(t, paths[2]!)
+    t.match(await backUp(0, 3, ...argv, '--full', '--keep=0s'), { status: 0 })
+  })
+  t.match(
+    await verify(...paths),
+    `The files up to 000002-changes.db are only in ${paths[2]}. If they have expired, --keep could not delete them`,
+  )
+  t.notMatch(await verify(paths[2]!), '--keep', 'too few directories are another matter')
+  await backUp(3, 4, ...argv, '--keep=0s')
+  t.notMatch(await verify(...paths), /00000[12]/, 'the next backup deletes them')
+})

@@ -199,6 +199,15 @@ export class Spread implements Place {
     return bad.map(({ folder, name, state }) => `${folder.name}/${name} is ${state}.`)
   }
 
+  /** The directories that have a share of this file, if they are too few to restore it; otherwise none. */
+  async strandedIn(name: string): Promise<readonly string[]> {
+    const file = await this.open(name).catch(() => null)
+    await file?.close()
+    if (!(file instanceof SpreadFile)) return []
+    const directories = file.shares.flatMap(share => share?.directory ?? [])
+    return directories.length < file.end.data ? directories : []
+  }
+
   /** What is wrong with the shares of a file, a line for each. `mend`: they are made anew, where they can be written. */
   async examine(name: string, mend: boolean): Promise<readonly string[]> {
     const file = await this.open(name)

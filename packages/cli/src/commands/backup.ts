@@ -184,6 +184,7 @@ const verify = defineCommand<
     const { tryBackup } = await loadServer()
     const problems = await tryBackup(place, keyFile, told).finally(() => progress.clear())
     for (const problem of problems) io.say(problem)
+    if (place instanceof Spread) await explainLeftovers(io, place, pieces)
     if (problems.length > 0 || flaws.length > 0 || !sound) return FAILED
     io.write(coverageOf(pieces))
     return DONE
@@ -228,6 +229,22 @@ async function examined(io: Io, place: Spread, pieces: readonly Piece[], repair:
   if (left.length > 0) io.say(repair ? 'These files could not be rebuilt.' : 'To rebuild them, add --repair.')
   for (const line of hopeless) io.say(line)
   return hopeless.length === 0 && left.length === 0
+}
+
+/** Expired files stay in a directory that fails while they are deleted from the others. They then look like lost ones. */
+async function explainLeftovers(io: Io, place: Spread, pieces: readonly Piece[]): Promise<void> {
+  const directories = new Set<string>()
+  for (const [at, piece] of pieces.entries()) {
+    const stranded = await place.strandedIn(fileNameOf(piece))
+    for (const directory of stranded) directories.add(directory)
+    if (stranded.length > 0) continue
+    if (at > 0 && piece.kind === 'full')
+      io.say(
+        `The files up to ${fileNameOf(pieces[at - 1]!)} are only in ${[...directories].join(', ')}. If they have expired, ` +
+          '--keep could not delete them there; the next backup with --keep that can write there will. Later files do not need them.',
+      )
+    return
+  }
 }
 
 /** More than a cluster writes between its last backup and its end. */
