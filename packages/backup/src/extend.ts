@@ -51,7 +51,12 @@ async function problemOf(
   const stored = await place.open(name)
   try {
     if (place instanceof Spread && !(stored instanceof SpreadFile)) return `${name} was made without parity.`
-    if (stored instanceof SpreadFile && stored.shares.includes(null)) lacksShares(name)
+    if (place instanceof Spread && stored instanceof SpreadFile) {
+      const { data, parity } = stored.end
+      if (data !== place.code?.data || parity !== place.code.parity)
+        return `${name} was made with ${data + parity} directories and parity ${parity}.`
+      if (stored.shares.includes(null)) lacksShares(name)
+    }
     const file = (await disguise?.reader(name, stored)) ?? stored
     if (file.size !== piece.bytes) return `${name} has ${file.size} bytes instead of ${piece.bytes}.`
     const hash = await file.read(file.size - HASH_BYTES, HASH_BYTES)

@@ -456,3 +456,13 @@ t.test('expired shares are removed after a member has gone back to one directory
   await removePieces(place, outdated(await piecesIn(place), 0, Infinity))
   t.strictSame(readdirSync(path), ['000002-full.db', '000002.json'])
 })
+
+t.test('a higher parity holds from the next backup on', async t => {
+  const { path, take, warnings } = rig(t)
+  const paths = ['a', 'b', 'c', 'd'].map(name => join(path, name))
+  await take({ place: new Spread(paths.slice(0, 3), { data: 2, parity: 1 }, problem => t.fail(problem)) })
+  const place = new Spread(paths, { data: 2, parity: 2 }, problem => t.fail(problem))
+  t.match(await take({ place }), { kind: 'full' }, 'changes would be lost with two directories')
+  t.match(await take({ place }), { kind: 'changes' })
+  t.strictSame(warnings, ['000001-full.db was made with 3 directories and parity 1. Taking a full backup.'])
+})

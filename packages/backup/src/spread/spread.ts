@@ -33,15 +33,16 @@ export interface Rival extends Pick<Piece, 'cluster' | 'revision' | 'takenAt'> {
 /** A backup over several directories, best on disks or machines of their own: some of them may be lost. */
 export class Spread implements Place {
   readonly name: string
+  /** Of new files. */
+  readonly code: Code | null
   readonly #folders: readonly Folder[]
-  readonly #code: Code | null
   readonly #told: (problem: string) => void
 
   /** `code`: null where nothing is written. `told`: a directory fails, and the others are enough. */
   constructor(paths: readonly string[], code: Code | null, told: (problem: string) => void) {
     this.name = paths.join(', ')
     this.#folders = paths.map(path => new Folder(path))
-    this.#code = code
+    this.code = code
     this.#told = told
     const twice = paths.find((path, at) => paths.findIndex(other => resolve(other) === resolve(path)) < at)
     if (twice !== undefined) throw new BackupError(`The directory ${twice} is given twice.`)
@@ -92,13 +93,13 @@ export class Spread implements Place {
   }
 
   async create(name: string, resume = false): Promise<NewFile> {
-    if (this.#code === null) throw new BackupError(`${this.name} was opened for reading.`)
+    if (this.code === null) throw new BackupError(`${this.name} was opened for reading.`)
     const stripes = resume ? await this.#stripesLeft(name) : 0
     const { results: targets, failures } = await this.#inEach(folder =>
       folder.create(name + SHARE, stripes > 0, stripes * SEALED_BYTES),
     )
     try {
-      return new SpreadWriter(this.#code, targets, this.#told, stripes)
+      return new SpreadWriter(this.code, targets, this.#told, stripes)
     } catch (error) {
       await Promise.all(targets.map(async target => target?.leave(false)))
       throw error instanceof BackupError ? errorFrom(failures, error.message) : error
