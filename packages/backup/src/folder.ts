@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { open, readdir, readFile, rename, rm, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { makeDirectory, makeDurably, syncDirectory } from '@kvorum/storage'
@@ -57,6 +58,10 @@ export class Folder implements Place {
       const handle = await open(path, 'r')
       return plainFile(handle, (await handle.stat()).size)
     } catch (error) {
+      if (codeOf(error) === 'ENOENT' && existsSync(path + SHARE))
+        throw new BackupError(
+          `${path} was made with parity, and can only be read with its other directories.`,
+        )
       throw failed(path, 'read', error)
     }
   }

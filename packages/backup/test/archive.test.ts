@@ -466,3 +466,12 @@ t.test('a higher parity holds from the next backup on', async t => {
   t.match(await take({ place }), { kind: 'changes' })
   t.strictSame(warnings, ['000001-full.db was made with 3 directories and parity 1. Taking a full backup.'])
 })
+
+t.test('a file of which the directory has only a share is not called missing', async t => {
+  const { path, take, warnings } = rig(t)
+  await take({ place: new Spread([path, `${path}2`], { data: 1, parity: 1 }, problem => t.fail(problem)) })
+  await take()
+  t.strictSame(warnings, [
+    `${join(path, '000001-full.db')} was made with parity, and can only be read with its other directories. Taking a full backup.`,
+  ])
+})
