@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { SECRET_BYTES } from '@kvorum/storage'
 import { decodeText } from '../config/decode.js'
 import { accepted, rejected, type Parsed } from '../config/flag.js'
@@ -9,12 +9,22 @@ import { accepted, rejected, type Parsed } from '../config/flag.js'
  */
 export async function readKeyFile(file: string): Promise<Parsed<readonly Uint8Array[]>> {
   try {
-    const keys = parseKeys(await readFile(file))
+    const keys = parseKeys(await contentOf(file))
     return keys.ok ? keys : rejected(`--encryption-key-file ${file} ${keys.reason}`)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     return rejected(`--encryption-key-file ${file} cannot be read (${code ?? String(error)}).`)
   }
+}
+
+/** A pipe can be read only once, but a restore and a member need their keys several times. One entry for each flag that names one. */
+const piped = new Map<string, Uint8Array>()
+
+async function contentOf(file: string): Promise<Uint8Array> {
+  if (!(await stat(file)).isFIFO()) return readFile(file)
+  const content = piped.get(file) ?? (await readFile(file))
+  piped.set(file, content)
+  return content
 }
 
 export function parseKeys(content: Uint8Array): Parsed<readonly Uint8Array[]> {
