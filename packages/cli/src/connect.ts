@@ -68,7 +68,7 @@ async function explained(error: unknown, options: ConnectOptions): Promise<unkno
   const late = `no answer within --command-timeout=${options.requestTimeoutMs}ms`
   return new KvorumError(
     code,
-    `${late}; can the servers reach each other? (${lateDetail(error.message)})`,
+    `${late}; too many members may be down or cut off (${lateDetail(error.message)})`,
     facts,
   )
 }

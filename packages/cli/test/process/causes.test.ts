@@ -125,7 +125,7 @@ t.test('a timeout names the server, without the timings of the last attempt', as
   t.strictSame(await kvorum(['get', 'k', `--endpoints=${address}`, '--command-timeout=1s']), {
     status: 1,
     stdout: '',
-    stderr: `Error: no answer within --command-timeout=1000ms; can the servers reach each other? (last asked: ${address})\n`,
+    stderr: `Error: no answer within --command-timeout=1000ms; too many members may be down or cut off (last asked: ${address})\n`,
   })
 })
 
