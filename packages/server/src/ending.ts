@@ -6,8 +6,10 @@ export const FAILED = 1
 
 /** Longest a stopping process waits for its node before it goes all the same. */
 const STOP_MS = 30_000
-/** A disk that has not answered for so long may never do so. */
-const DISK_STUCK_MS = 1_000
+/** A disk that has not answered for so long may never do so. A busy machine can take over a second. */
+const DISK_STUCK_MS = 10_000
+/** The same, after a second signal or a stop that has taken too long. */
+const DISK_STUCK_AT_ONCE_MS = 1_000
 
 /** A closed terminal (SIGHUP) is no reason to leave without a word. */
 const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const
@@ -69,10 +71,14 @@ export class Ending {
    * Never returns. An exit waits for the disk work that is under way, so a process whose disk hangs is killed; and as
    * nobody listens to signals any more, another one ends it whatever it waits for.
    */
-  exit(status: number): void {
+  exit(status: number, diskStuckMs = DISK_STUCK_MS): void {
+    const waitedMs = Math.round(this.#server?.diskWaitMs() ?? 0)
+    const isStuck = waitedMs > diskStuckMs
+    if (isStuck)
+      this.#logger.error({ waitedMs }, 'the disk is not responding, so this process is killing itself')
     this.#logger.flush()
     for (const signal of SIGNALS) process.off(signal, this.#onSignal)
-    if ((this.#server?.diskWaitMs() ?? 0) > DISK_STUCK_MS) process.kill(process.pid, 'SIGKILL')
+    if (isStuck) process.kill(process.pid, 'SIGKILL')
     process.exit(status)
   }
 
@@ -83,7 +89,7 @@ export class Ending {
       this.exit(0)
     } else if (this.#stopping) {
       this.#logger.warn({ signal, waitedFor: server.waitsFor() }, 'stopping at once')
-      this.exit(FAILED)
+      this.exit(FAILED, DISK_STUCK_AT_ONCE_MS)
     } else {
       this.#stopping = true
       this.#logger.info({ signal }, 'stopping')
@@ -94,7 +100,7 @@ export class Ending {
   #stop(server: RunningServer): void {
     const late = setTimeout(() => {
       this.#logger.error({ afterMs: STOP_MS, waitedFor: server.waitsFor() }, 'stopping took too long')
-      this.exit(FAILED)
+      this.exit(FAILED, DISK_STUCK_AT_ONCE_MS)
     }, STOP_MS)
     void server.stop().then(() => {
       clearTimeout(late)
