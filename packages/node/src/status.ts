@@ -11,6 +11,7 @@ import {
   isAnnounced,
   isArriving,
   isLearnerMember,
+  isPlacing,
   leaderNode,
   leads,
   metaLeader,
@@ -45,7 +46,7 @@ export function statusOf(
     committed: told?.raft?.commit ?? 0,
     applied: told?.machine.applied ?? 0,
     revision,
-    learner: isPlacing(meta) ? isLearnerMember(state) : meta !== undefined && isLearner(meta),
+    learner: isPlacing(state) ? isLearnerMember(state) : meta !== undefined && isLearner(meta),
     awaitingVote: groupsAwaitingVote(state),
     logicalBytes: bytesHeld(state),
     quotaBytes: state.options.maintenance.quotaBytes,
@@ -159,9 +160,6 @@ function problemsOf(state: NodeState): string[] {
  */
 const isInTransit = (state: NodeState, group: Group): boolean =>
   group.isDropped || (group.machine.installing && isArriving(state, group))
-
-/** Where shards are placed, some members only learn from the meta group, and vote in shards. */
-const isPlacing = (meta: Group | undefined): boolean => (meta?.machine.meta?.placement.replicas ?? 0) > 0
 
 function votersOf(group: Group | undefined): bigint[] {
   const { replicas = [], voters = [] } = group?.raft?.config ?? {}

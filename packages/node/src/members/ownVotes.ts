@@ -1,5 +1,5 @@
 import { META_GROUP, type GroupConfig, type GroupId, type ReplicaId } from '@kvorum/model'
-import { metaOf } from '../state/membership.js'
+import { isPlacing } from '../state/membership.js'
 import type { NodeState } from '../state/state.js'
 import { META_VOTERS_MAX } from './membershipPlan.js'
 
@@ -9,9 +9,8 @@ import { META_VOTERS_MAX } from './membershipPlan.js'
  * Where shards are placed, only the meta group counts. Replicas arrive at old members too, which have to stay ready meanwhile.
  */
 export function groupsAwaitingVote(state: NodeState): GroupId[] {
-  const isPlacing = (metaOf(state)?.placement.replicas ?? 0) > 0
   const hasSeat = (id: GroupId, { voters }: GroupConfig, replica: ReplicaId): boolean =>
-    !isPlacing || (id === META_GROUP && (voters.includes(replica) || voters.length < META_VOTERS_MAX))
+    !isPlacing(state) || (id === META_GROUP && (voters.includes(replica) || voters.length < META_VOTERS_MAX))
   return [...state.groups.values()]
     .filter(
       ({ id, raft, replica, isDropped }) =>

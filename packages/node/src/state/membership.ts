@@ -95,6 +95,9 @@ export function isWell({ peers }: NodeState, now: Millis, node: NodeId | null): 
 export const isLearnerMember = (state: NodeState): boolean =>
   metaOf(state)?.nodes.some(({ id, learner }) => learner && id === state.options.self) ?? false
 
+/** Where shards are placed, some members only learn from the meta group, and vote in shards. */
+export const isPlacing = (state: NodeState): boolean => (metaOf(state)?.placement.replicas ?? 0) > 0
+
 /** Whether the oracle gives revisions, as far as this node knows. There is no way back. */
 export function inOracleMode(state: NodeState): boolean {
   if (metaOf(state)?.ceiling != null) return true
