@@ -11,10 +11,11 @@ t.test('keys from a pipe are still known when a command needs them again', async
   execFileSync('mkfifo', [pipe])
   const key = randomBytes(32)
   const expected = { ok: true, value: [key] }
-  const [first] = await Promise.all([readKeyFile(pipe), writeFile(pipe, key.toString('base64'))])
-  t.same(first, expected)
+  const both = Promise.all([readKeyFile(pipe), readKeyFile(pipe)])
+  await writeFile(pipe, key.toString('base64'))
   // A second read would wait for a writer forever. This one sends nothing, like a pipe that has been read.
   const writer = setInterval(() => closeSync(openSync(pipe, constants.O_RDWR)), 50)
   t.teardown(() => clearInterval(writer))
+  t.same(await both, [expected, expected], 'also for two readers at once')
   t.same(await readKeyFile(pipe), expected)
 })

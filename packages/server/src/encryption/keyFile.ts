@@ -18,12 +18,14 @@ export async function readKeyFile(file: string): Promise<Parsed<readonly Uint8Ar
 }
 
 /** A pipe can be read only once, but a restore and a member need their keys several times. One entry for each flag that names one. */
-const piped = new Map<string, Uint8Array>()
+const piped = new Map<string, Promise<Uint8Array>>()
 
 async function contentOf(file: string): Promise<Uint8Array> {
   if (!(await stat(file)).isFIFO()) return readFile(file)
-  const content = piped.get(file) ?? (await readFile(file))
+  const content = piped.get(file) ?? readFile(file)
   piped.set(file, content)
+  // A pipe that could not be opened has not been used up.
+  content.catch(() => piped.delete(file))
   return content
 }
 
