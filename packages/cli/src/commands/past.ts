@@ -7,7 +7,7 @@ import type { Io } from '../io.js'
 import { ESCAPED_FLAG, givenBytes, keyRange, RANGE_FLAGS, type RequestedRange } from '../keyRange.js'
 import { pairLine } from '../lines/pairLine.js'
 import { accepted, rejected } from '../parsed.js'
-import { differences, sameValue, sameValueAndLease, type Difference } from '../past/differences.js'
+import { differences, sameValue, type Difference } from '../past/differences.js'
 import { moment, revisionOf, type Moment } from '../past/moment.js'
 import { Reverter } from '../past/revert.js'
 import { versionsOf, type Version } from '../past/versions.js'
@@ -126,8 +126,9 @@ const revert = defineClientCommand<typeof REVERT_FLAGS, Reverted>({
   run: (io, globals, { range, to: when, isTrial }) =>
     withConnection(io, globals, async connection => {
       const to = await revisionOf(connection, when, range.key)
-      const found = differences(connection, range, to, 0, sameValueAndLease)
-      if (!isTrial) return revertAll(io, new Reverter(connection), found, to)
+      const reverter = new Reverter(connection)
+      const found = differences(connection, range, to, 0, (before, now) => reverter.isReverted(before, now))
+      if (!isTrial) return revertAll(io, reverter, found, to)
       for await (const { key, before, after } of found) await print(io, { key, before: after, after: before })
       return DONE
     }),

@@ -11,12 +11,10 @@ export interface Difference {
   readonly after: pb.KeyValue | null
 }
 
-type IsSame = (before: pb.KeyValue, after: pb.KeyValue) => boolean
+type IsSame = (before: pb.KeyValue, after: pb.KeyValue) => boolean | Promise<boolean>
 
-export const sameValue: IsSame = (before, after) => compareBytes(before.value, after.value) === 0
-
-export const sameValueAndLease: IsSame = (before, after) =>
-  sameValue(before, after) && before.lease === after.lease
+export const sameValue = (before: pb.KeyValue, after: pb.KeyValue): boolean =>
+  compareBytes(before.value, after.value) === 0
 
 /** In the order of the keys. A key that was written again and `isSame` is no difference. */
 export async function* differences(
@@ -32,7 +30,7 @@ export async function* differences(
     const order = before === null ? 1 : after === null ? -1 : compareBytes(before.key, after.key)
     const { key } = (order <= 0 ? before : after)!
     const found = { key, before: order <= 0 ? before : null, after: order >= 0 ? after : null }
-    if (order !== 0 || !isSame(before!, after!)) yield found
+    if (order !== 0 || !(await isSame(before!, after!))) yield found
     if (order <= 0) before = await next(older)
     if (order >= 0) after = await next(newer)
   }

@@ -2,7 +2,7 @@ import { KvorumError } from '@kvorum/client'
 import { pb, type Init } from '@kvorum/protocol'
 import type { Connection } from '../connection.js'
 import { hasTooManyBytes, inParts } from '../inParts.js'
-import type { Difference } from './differences.js'
+import { sameValue, type Difference } from './differences.js'
 
 const TXN_KEYS = 100
 const TXN_BYTES = 512 * 1024
@@ -25,6 +25,12 @@ export class Reverter {
 
   constructor(connection: Connection) {
     this.#connection = connection
+  }
+
+  /** Whether a key is as close to `before` as it can get. It cannot get a lease back that has ended. */
+  async isReverted(before: pb.KeyValue, now: pb.KeyValue): Promise<boolean> {
+    if (!sameValue(before, now)) return false
+    return before.lease === now.lease || (now.lease === 0n && (await this.#hasEnded(before.lease)))
   }
 
   async take(difference: Difference): Promise<void> {
@@ -78,12 +84,16 @@ export class Reverter {
   /** Whether there is one that was not known. */
   async #findEndedLeases(group: readonly Difference[]): Promise<boolean> {
     const known = this.#endedLeases.size
-    for (const ID of new Set(group.map(({ before }) => before?.lease ?? 0n))) {
-      if (ID === 0n || this.#endedLeases.has(ID)) continue
-      const { TTL } = await this.#connection.call('etcdserverpb.Lease/LeaseTimeToLive', { ID })
-      if (TTL < 0) this.#endedLeases.add(ID)
-    }
+    for (const ID of new Set(group.map(({ before }) => before?.lease ?? 0n)))
+      if (ID !== 0n) await this.#hasEnded(ID)
     return this.#endedLeases.size > known
+  }
+
+  async #hasEnded(ID: bigint): Promise<boolean> {
+    if (this.#endedLeases.has(ID)) return true
+    const { TTL } = await this.#connection.call('etcdserverpb.Lease/LeaseTimeToLive', { ID })
+    if (TTL < 0) this.#endedLeases.add(ID)
+    return TTL < 0
   }
 }
 

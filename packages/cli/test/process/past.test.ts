@@ -83,6 +83,16 @@ t.test('The past of keys: their versions, what changed, and the way back', async
   )
   const { kvs } = await client.call('etcdserverpb.KV/Range', { key: Buffer.from('leased/1') })
   t.equal(kvs[0]!.lease, 1n, 'a lease that is alive is kept')
+  const again = [
+    '--endpoints',
+    cluster.endpoints.join(),
+    'revert',
+    '--prefix',
+    'leased/',
+    `--to=${header!.revision}`,
+  ]
+  t.match(await kvorum(...again, '--dry-run'), { status: 0, stdout: /^$/ })
+  t.match(await kvorum(...again), { status: 0, stderr: /Reverted 0 keys/ }, 'a second revert writes nothing')
 
   const lasting = await revisionOf('put', 'lasting', 'same')
   await put(client, 'lasting', 'same', 1n)
