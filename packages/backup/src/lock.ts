@@ -21,7 +21,10 @@ export async function lockDirectory(directory: string): Promise<Unlock> {
     await file.close().catch(() => undefined)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
-    throw new LockedError(`Another backup is writing to ${directory}. Try again when it has finished.`)
+    throw new LockedError(
+      `Another backup is writing to ${directory}. Try again when it has finished. ` +
+        `If it was killed, its lock expires within ${STALE_MS / 60_000} minutes.`,
+    )
   }
   const timer = setInterval(() => void utimes(path, new Date(), new Date()).catch(() => undefined), TOUCH_MS)
   timer.unref()

@@ -259,7 +259,7 @@ t.test('a time is found among those of many days', async t => {
 t.test('one backup writes at a time, and what a killed one left is no obstacle', async t => {
   const { path, place, take } = rig(t)
   const unlock = await place.lock()
-  await t.rejects(take(), /Another backup is writing/)
+  await t.rejects(take(), /Another backup is writing.*its lock expires within 2 minutes/)
   await unlock()
   writeFileSync(join(path, 'backup.lock'), '1 elsewhere')
   utimesSync(join(path, 'backup.lock'), 0, 0)
