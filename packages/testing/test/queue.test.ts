@@ -261,6 +261,28 @@ t.test('a release outlasts a long outage', async t => {
   })
 })
 
+t.test('a release does not wait for a cluster that has lost its majority', async t => {
+  await simulate({ seed: 1 }, async ({ db, clock, faults }) => {
+    await fill(db, 1)
+    const job = await db.queue('q', { ttl: 300 }).take()
+    faults.crash('node-2')
+    faults.crash('node-3')
+    await t.rejects(Promise.race([job.release(), clock.sleep(60_000)]), { code: 'ERR_KV_DEADLINE_EXCEEDED' })
+    faults.heal()
+    await clock.sleep(20_000)
+    t.equal(await claimsIn(db), 0)
+  })
+})
+
+t.test('a release whose response is lost is sent again', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    await fill(db, 1)
+    const job = await db.queue('q').take()
+    intercept(t, db, loseResponse)
+    await t.resolves(job.release())
+  })
+})
+
 t.test('the widest claim is not nested too deeply under several locks', async t => {
   await simulate(ONE_NODE, async ({ db }) => {
     const outer = db.fenced(await db.lock('l')).namespace('a/')

@@ -6,6 +6,7 @@ import type { Lease } from '../lease.js'
 import { compare, op } from '../txn.js'
 import { unclaim, untilApplied } from './bid.js'
 import { untilKnown } from './place.js'
+import { giveBack } from './revoke.js'
 
 /** The key that hides a job, and its random value. */
 interface Claim {
@@ -64,7 +65,7 @@ export class Job {
     const txn = unclaim(this.#claim.key, this.#claim.token)
     this.#claim.end()
     try {
-      await untilKnown(this.#db, txn, undefined)
+      await giveBack(this.#db.clock, async () => void (await this.#db.txn(txn)))
     } catch (error) {
       // Other jobs may keep the lease alive, and then the claim would never expire.
       untilApplied(this.#db, txn, this.#claim.lease).catch(() => undefined)
