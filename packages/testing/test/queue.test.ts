@@ -274,6 +274,19 @@ t.test('a release does not wait for a cluster that has lost its majority', async
   })
 })
 
+t.test('a job that is done or released needs no server at the end of its block', async t => {
+  await simulate(ONE_NODE, async ({ db, faults }) => {
+    await fill(db, 2)
+    const queue = db.queue('q')
+    const [done, released] = [await queue.take(), await queue.take()]
+    await done.done()
+    await released.release()
+    faults.crash('node-1')
+    await t.resolves(done[Symbol.asyncDispose]())
+    await t.resolves(released[Symbol.asyncDispose]())
+  })
+})
+
 t.test('a release whose response is lost is sent again', async t => {
   await simulate(ONE_NODE, async ({ db }) => {
     await fill(db, 1)

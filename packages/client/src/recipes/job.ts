@@ -25,6 +25,7 @@ export class Job {
   readonly #db: Keyspace
   readonly #key: Uint8Array
   readonly #claim: Claim
+  #isClaimGone = false
 
   /** @internal */
   constructor(db: Keyspace, entry: Entry, claim: Claim) {
@@ -51,6 +52,7 @@ export class Job {
       failure: [op.get(this.#key)],
     }
     const { succeeded, results } = await untilKnown(this.#db, txn, options.signal)
+    this.#isClaimGone = true
     this.#claim.end()
     const [left] = results
     if (succeeded || left?.kind !== 'range' || left.entries.length === 0) return
@@ -66,6 +68,7 @@ export class Job {
     this.#claim.end()
     try {
       await giveBack(this.#db.clock, async () => void (await this.#db.txn(txn)))
+      this.#isClaimGone = true
     } catch (error) {
       // Other jobs may keep the lease alive, and then the claim would never expire.
       untilApplied(this.#db, txn, this.#claim.lease).catch(() => undefined)
@@ -74,6 +77,6 @@ export class Job {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.release()
+    return this.#isClaimGone ? Promise.resolve() : this.release()
   }
 }
