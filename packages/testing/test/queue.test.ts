@@ -287,6 +287,14 @@ t.test('a job that is done or released needs no server at the end of its block',
   })
 })
 
+t.test('done refuses an option that it would ignore', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    await fill(db, 1)
+    const job = await db.queue('q').take()
+    await t.rejects(job.done({ timeoutMs: 100 } as never), { code: 'ERR_KV_INVALID_ARGUMENT' })
+  })
+})
+
 t.test('a release whose response is lost is sent again', async t => {
   await simulate(ONE_NODE, async ({ db }) => {
     await fill(db, 1)

@@ -3,6 +3,7 @@ import type { Entry } from '../entry.js'
 import { KvorumError } from '../error.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
+import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
 import { unclaim, untilApplied } from './bid.js'
 import { untilKnown } from './place.js'
@@ -43,9 +44,10 @@ export class Job {
 
   /**
    * Removes the finished job from the queue. Rejects with ERR_KV_LOCK_LOST if the job is still queued but this worker
-   * no longer holds it.
+   * no longer holds it. It has no timeout: while the cluster gives no answer, it keeps trying until the signal is aborted.
    */
   async done(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    checkNames('signalOnly', options)
     const txn = {
       compares: [compare.value({ key: this.#claim.key }, '=', this.#claim.token)],
       success: [op.delete(this.#key), op.delete(this.#claim.key)],
