@@ -188,6 +188,27 @@ t.test('an instance that drains and closes leaves its successor with the same id
   })
 })
 
+for (const [closes, stays] of [
+  [0, 1],
+  [1, 0],
+] as const)
+  t.test(`an instance that loses its lease leaves the key to its successor (${closes} closes)`, async t => {
+    await simulate(ONE_NODE, async ({ db, connect, clock, faults }) => {
+      const registrations = [
+        await db.register('api', { address: 'a:0' }, { id: 'one', ttl: 5 }),
+        await connect().register('api', { address: 'a:1' }, { id: 'one', ttl: 60 }),
+      ]
+      faults.crash('node-1')
+      await clock.sleep(8_000)
+      faults.heal()
+      await clock.sleep(10_000)
+      t.match((await db.instances('api').next()).value, [{ address: 'a:1' }])
+      await registrations[closes]!.close()
+      await clock.sleep(1_000)
+      t.match((await db.instances('api').next()).value, [{ address: `a:${stays}` }])
+    })
+  })
+
 t.test('a job whose release fails is given back once the cluster can be reached', async t => {
   await simulate(ONE_NODE, async ({ db, connect, faults }) => {
     const queue = db.queue('mail', { ttl: 30 })

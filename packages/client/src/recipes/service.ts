@@ -24,6 +24,7 @@ import type { Lease } from '../lease.js'
 import { linkSignals } from '../linkedSignal.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
+import { nextChange } from './changes.js'
 import type { Instance } from './instances.js'
 import { again, folderOf, leaseFor } from './place.js'
 import { revoke } from './revoke.js'
@@ -61,6 +62,11 @@ export interface RegisterOptions {
   readonly check?: CheckOptions
 }
 
+/** Another registration that has the key, and the revision at which it was seen there. */
+interface Successor {
+  readonly seenAt: number
+}
+
 const TTL_DEFAULT = 10
 const PAUSES = { attemptsMax: Infinity, initialMs: 100, maxMs: 2_000 }
 
@@ -68,7 +74,8 @@ const PAUSES = { attemptsMax: Infinity, initialMs: 100, maxMs: 2_000 }
  * The registration of a service instance. It lasts while this process is running and connected. If its lease is lost in
  * an outage, the instance is registered again automatically. Keys and values follow etcd's naming package, so Go gRPC
  * clients can discover it too. If someone deletes the instance, it does not come back until the next `update`, or until
- * the lease is lost.
+ * the lease is lost. A later registration with the same id takes over; this one is then not registered again while that
+ * one lasts.
  */
 export class Registration {
   readonly #db: Keyspace
@@ -80,7 +87,7 @@ export class Registration {
   #lease: Lease | null = null
   #running: Promise<void> | null = null
   /** Resolves when all writes so far have finished or failed. */
-  #writing: Promise<void> = Promise.resolve()
+  #writing: Promise<unknown> = Promise.resolve()
   /** The update that waits for its turn. It writes the newest data, so later updates share it. */
   #waiting: Promise<void> | null = null
 
@@ -112,9 +119,9 @@ export class Registration {
   async update(instance: Instance): Promise<void> {
     instanceFor(instance, this.#check)
     this.#instance = copyOf(instance)
-    this.#waiting ??= this.#inTurn(() => {
+    this.#waiting ??= this.#inTurn(async () => {
       this.#waiting = null
-      return this.#put(this.#lease!)
+      await this.#put(this.#lease!)
     })
     await this.#waiting
   }
@@ -131,12 +138,16 @@ export class Registration {
   }
 
   async #register(): Promise<void> {
-    const lease = await leaseFor(this.#db, this.#ttl, this.#closing.signal)
+    const closing = this.#closing.signal
+    const lease = await leaseFor(this.#db, this.#ttl, closing)
+    const write = async (): Promise<Successor | null> => {
+      const successor = await this.#put(lease)
+      if (successor === null) this.#lease = lease
+      return successor
+    }
     try {
-      await this.#inTurn(async () => {
-        await this.#put(lease)
-        this.#lease = lease
-      })
+      for (let successor; (successor = await this.#inTurn(write)) !== null;)
+        await nextChange(this.#db, this.#key, successor.seenAt + 1, closing)
     } catch (error) {
       await revoke(lease).catch(() => undefined)
       throw error
@@ -144,30 +155,33 @@ export class Registration {
   }
 
   /** One write at a time: a late one could bring back older data, or attach the key to a lease that is no longer renewed. */
-  #inTurn(write: () => Promise<void>): Promise<void> {
+  #inTurn<Result>(write: () => Promise<Result>): Promise<Result> {
     const written = this.#writing.then(write)
     this.#writing = written.catch(() => undefined)
     return written
   }
 
-  async #put(lease: Lease): Promise<void> {
+  /** Resolves with null if it has written the key. */
+  async #put(lease: Lease): Promise<Successor | null> {
     const closing = this.#closing.signal
     const instance = instanceFor(this.#instance, this.#check)
-    const putBlindly = async (error: unknown): Promise<void> => {
+    const putBlindly = async (error: unknown): Promise<null> => {
       const mayNotRead = error instanceof KvorumError && error.code === 'ERR_KV_PERMISSION_DENIED'
       if (!mayNotRead || this.#check !== undefined) throw error
       await this.#db.put(this.#key, encodeInstance(instance), { lease })
+      return null
     }
-    await again(this.#db, () => this.#replace(instance, lease).catch(putBlindly), closing)
+    return again(this.#db, () => this.#replace(instance, lease).catch(putBlindly), closing)
   }
 
   /** Compares the last change. That keeps the health that the cluster has recorded, and stops an attempt that arrives late. */
-  async #replace(instance: ServiceInstance, lease: Lease): Promise<void> {
-    for (let isDone = false; !isDone;) {
-      const found = await this.#db.get(this.#key)
-      // An update must not take the key from a successor: closing this registration would then remove it.
-      const isTakenOver = found !== null && found.lease !== 0n && found.lease !== lease.id
-      if (isTakenOver && lease === this.#lease) return
+  async #replace(instance: ServiceInstance, lease: Lease): Promise<Successor | null> {
+    for (;;) {
+      const { entries, revision } = await this.#db.range(this.#key)
+      const [found = null] = entries
+      // Only the first write may take the key from another registration. If a later one did, closing would remove the successor.
+      const isOfAnother = found !== null && ![0n, lease.id, this.#lease?.id].includes(found.lease)
+      if (isOfAnother && this.#lease !== null) return { seenAt: revision }
       const value = encodeInstance(
         withHealthOf(instance, found === null ? null : decodeInstance(found.value)),
       )
@@ -177,7 +191,7 @@ export class Registration {
         compares: [isStill],
         success: [op.put(this.#key, value, { lease })],
       })
-      isDone = succeeded
+      if (succeeded) return null
     }
   }
 
