@@ -61,6 +61,16 @@ t.test('a shard that changes during every attempt is named', async t => {
   t.match(made, { ok: false, error: { code: 'shardUnread', detail: 'shard 3 was compacted' } })
 })
 
+t.test('a member is called damaged only if it is, not because it has no leader', async t => {
+  const node = new HoldingNode()
+  node.leader = 0n
+  const snapshots = new Snapshots(node, t.testdir(), SILENT)
+  t.match(await snapshots.make(NEVER), { error: { code: 'shardUnread', detail: 'no leader is known' } })
+  const status = node.status()
+  node.status = () => ({ ...status, groups: status.groups.map(group => ({ ...group, quarantined: true })) })
+  t.match(await snapshots.make(NEVER), { error: { code: 'quarantined' } })
+})
+
 t.test('without room on the disk nothing is begun', async t => {
   const node = new HoldingNode()
   node.answer = () => Promise.reject(new Error('not asked'))

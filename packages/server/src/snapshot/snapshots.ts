@@ -7,6 +7,7 @@ import {
   refuse,
   type HeldState,
   type KvNode,
+  type NodeStatus,
   type Result,
   type Revision,
 } from '@kvorum/model'
@@ -122,7 +123,7 @@ export class Snapshots {
   ): Promise<Result<Value>> {
     for (let tries = 1; ; tries++) {
       const held = await this.#node.holdState()
-      if (held === null) return refuse(this.#node.status().problems.length > 0 ? 'quarantined' : 'timeout')
+      if (held === null) return whyNotHeld(this.#node.status())
       try {
         return await work(held)
       } catch (error) {
@@ -143,6 +144,12 @@ export class Snapshots {
     this.#logger.error({ error: isError(error) ? error.stack : String(error) }, 'a snapshot failed')
     return error instanceof CorruptRecordError ? refuse('corrupt') : refuse('internal')
   }
+}
+
+/** An operator who is told that a replica is damaged may discard it, although it is the last one. */
+function whyNotHeld({ groups, problems: [problem] }: NodeStatus): ReturnType<typeof refuse> {
+  if (groups.some(({ quarantined }) => quarantined)) return refuse('quarantined')
+  return problem === undefined ? refuse('timeout') : refuse('shardUnread', { detail: problem })
 }
 
 const NO_DISK = refuse('unimplemented', { detail: 'a simulated cluster cannot make snapshot files' })
