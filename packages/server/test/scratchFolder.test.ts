@@ -29,6 +29,23 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     t.strictSame(left(), [])
   })
 
+t.test('a file that appears during the removal does not turn the signal into a crash', async t => {
+  const failsOnce = `
+    import fs from 'node:fs'
+    import { syncBuiltinESMExports } from 'node:module'
+    const { rmSync } = fs
+    fs.rmSync = () => {
+      fs.rmSync = rmSync
+      syncBuiltinESMExports()
+      throw Object.assign(new Error('directory not empty'), { code: 'ENOTEMPTY' })
+    }
+    syncBuiltinESMExports()`
+  const { child, left } = await working(t, failsOnce)
+  child.kill('SIGINT')
+  t.strictSame(await once(child, 'exit'), [null, 'SIGINT'])
+  t.strictSame(left(), [])
+})
+
 t.test('a process that handles the signal itself keeps the folder until its work ends', async t => {
   const { child, left } = await working(t, `process.once('SIGINT', () => setImmediate(console.log, 'heard'))`)
   child.kill('SIGINT')
