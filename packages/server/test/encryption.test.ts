@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { KvNode } from '@kvorum/model'
 import { plainFile } from '@kvorum/backup'
-import { createClusterNode, EncryptedWriter, nodeSetup, SILENT } from '@kvorum/server'
+import { createClusterNode, EncryptedWriter, nodeSetup, SILENT, withRecovery } from '@kvorum/server'
 import { parseKeys } from '#src/encryption/keyFile.js'
 import { openEncrypted } from '#src/encryption/encryptedFile.js'
 import { FileCipher } from '#src/encryption/passingCipher.js'
@@ -100,6 +100,13 @@ t.test('A member: encrypted while it has data, opened again, with another key, b
   await t.rejects(start(encrypted), {
     message: /does not have the key that this data directory was encrypted with/,
   })
+  // A recovery reads several directories, whose keys may differ.
+  for (const file of ['', keyFile])
+    await t.rejects(
+      withRecovery({ directories: [dataDir], keyFile: file, upTo: null }, () => Promise.resolve()),
+      { message: `${dataDir}: ` },
+      'the directory that cannot be opened is named',
+    )
   writeFileSync(keyFile, second)
   // Ended between the two renames, when the encrypted store has no place yet.
   const state = join(dataDir, 'store-0', 'state')

@@ -28,12 +28,12 @@ export async function openStoredLog(dataDir: string, keyFile: string): Promise<S
     throw new SnapshotError(
       `The log ${folder} is missing. If the member ran with --wal-dir, copy its log there.`,
     )
-  const cipher = await cipherIn(store, keyFile)
+  const cipher = await cipherIn(dataDir, keyFile)
   const disk = new FileDisk(folder)
   try {
     const { recovered, later } = await glanceAtLog(disk, { cipher })
     if (recovered === null) throw new SnapshotError(`The log of ${dataDir} cannot be read.`)
-    if (recovered.kind === 'refused') throw new SnapshotError(later ?? recovered.reason)
+    if (recovered.kind === 'refused') throw new SnapshotError(later ?? `${dataDir}: ${recovered.reason}`)
     if (recovered.kind === 'fresh')
       throw new SnapshotError(`${dataDir} has no log: its member has never run.`)
     return { ...recovered, reader: new LogStore(disk, recovered.log), cipher }
@@ -43,11 +43,11 @@ export async function openStoredLog(dataDir: string, keyFile: string): Promise<S
   }
 }
 
-async function cipherIn(store: string, keyFile: string): Promise<DiskCipher | null> {
+async function cipherIn(dataDir: string, keyFile: string): Promise<DiskCipher | null> {
   if (keyFile === '') return null
   try {
-    return (await DataKeys.open(store, keyFile, SILENT)).cipher
+    return (await DataKeys.open(storeIn(dataDir), keyFile, SILENT)).cipher
   } catch (error) {
-    throw error instanceof StartError ? new SnapshotError(error.message) : error
+    throw error instanceof StartError ? new SnapshotError(`${dataDir}: ${error.message}`) : error
   }
 }
