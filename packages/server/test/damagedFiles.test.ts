@@ -309,6 +309,15 @@ t.test('a log that lacks the last start is refused, however often the member is 
   await node.stop()
 })
 
+t.test('a directory that is named twice is not said to be in use', async t => {
+  const store = join(t.testdir({ 'store-0': { state: { CURRENT: '' } } }), 'store-0')
+  const request = { directories: [join(store, '..'), store], keyFile: '', upTo: null }
+  await t.rejects(
+    withRecovery(request, () => Promise.resolve()),
+    { message: /are the same directory/ },
+  )
+})
+
 t.test('the only member says so if the end of its log is missing', async t => {
   const { store, start } = await memberOf(t)
   const segment = join(store, 'log', '0000000000000001.wal')

@@ -1,4 +1,4 @@
-import { constants, existsSync } from 'node:fs'
+import { constants, existsSync, realpathSync } from 'node:fs'
 import { access, cp, mkdir, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
@@ -32,6 +32,7 @@ export const withStoppedMembers = <Value>(
   work: (members: readonly StoppedMember[], scratch: string) => Promise<Value>,
 ): Promise<Value> =>
   withScratchFolder('kvorum-offline-', async scratch => {
+    expectDistinct(directories)
     const opened: Opened = []
     try {
       const members: StoppedMember[] = []
@@ -47,6 +48,18 @@ export const withStoppedMembers = <Value>(
       await Promise.allSettled(opened.map(each => each.close()))
     }
   })
+
+/** Otherwise our own lock would pass for that of a running member. */
+function expectDistinct(directories: readonly string[]): void {
+  const stores = directories.map(directory => realpathSync(storeIn(directory)))
+  for (const [at, store] of stores.entries()) {
+    const first = stores.indexOf(store)
+    if (first < at)
+      throw new SnapshotError(
+        `${directories[first]} and ${directories[at]} are the same directory. Name it once.`,
+      )
+  }
+}
 
 type Opened = { close(): Promise<void> }[]
 
