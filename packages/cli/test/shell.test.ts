@@ -42,6 +42,13 @@ t.test('any text can be quoted, and comes back', async t => {
     t.strictSame(wordsOf(quoteWord(text)), [text], JSON.stringify(text))
 })
 
+t.test('the history keeps the bytes of a command that took several lines', async t => {
+  const path = join(t.testdir(), 'history')
+  const line = "put $'\\xff😀' 'a\nb'"
+  openHistory(path, () => undefined).add(line, wordsOf(line) as readonly string[])
+  t.strictSame(wordsOf(openHistory(path, () => undefined).lines[0]!), wordsOf(line))
+})
+
 t.test('the history is for its owner, and has no passwords', async t => {
   const path = join(t.testdir(), 'history')
   writeFileSync(path, 'first\nsecond\n', { mode: 0o644 })

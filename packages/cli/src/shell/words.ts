@@ -1,4 +1,4 @@
-import { toByteText } from '../byteText.js'
+import { fromByteText, isText, toByteText } from '../byteText.js'
 import { unescape } from '../format/quote.js'
 
 /** A word as it is meant, and where it begins in the text. */
@@ -85,14 +85,17 @@ const PLAIN = /^[\w./:=@%+,-]+$/
 /** The word in a form that `splitLine` and shells read as this text. */
 export function quoteWord(text: string): string {
   if (PLAIN.test(text)) return text
-  // eslint-disable-next-line no-control-regex -- these are what a line cannot show
-  if (/[\x00-\x1f\x7f]/.test(text)) return `$'${Array.from(text, escapeControl).join('')}'`
+  if (Array.from(text).some(isUnshowable)) return `$'${Array.from(text, escapeCharacter).join('')}'`
   return `'${text.replaceAll("'", "'\\''")}'`
 }
 
-const escapeControl = (character: string): string =>
+/** A control character, or a byte that is not text. */
+const isUnshowable = (character: string): boolean =>
+  character < ' ' || character === '\x7f' || !isText(character)
+
+const escapeCharacter = (character: string): string =>
   character === "'" || character === '\\'
     ? `\\${character}`
-    : character < ' ' || character === '\x7f'
-      ? `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
+    : isUnshowable(character)
+      ? `\\x${Buffer.from(fromByteText(character)).toString('hex')}`
       : character
