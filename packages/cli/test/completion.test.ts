@@ -48,6 +48,14 @@ t.test('names that the cluster knows, in the quotes that were begun', async t =>
   t.match(asked.recorder.connects, [{ endpoints: ['there:1'], isHasty: true }])
 })
 
+t.test('the next page of keys starts right after a folder whose name is not text', async t => {
+  const kvs = [{ key: Buffer.from('a\x80/1', 'latin1').toString('base64') }]
+  const answers = { 'etcdserverpb.KV/Range': { kvs, more: true } }
+  const { recorder } = await printed(['line', '--', ' get a'], { answers })
+  const { key } = recorder.calls[1]!.request as { key: Uint8Array }
+  t.equal(Buffer.from(key).toString('latin1'), 'a\x800')
+})
+
 t.test('who has no cluster, or may not look, is not disturbed', async t => {
   t.strictSame(await offered('get a', { connectError: new Error('down') }), [])
   t.strictSame(await offered('get a', { answers: { 'etcdserverpb.KV/Range': new Error('denied') } }), [])

@@ -1,4 +1,4 @@
-import { prefixEnd, utf8 } from '@kvorum/model'
+import { prefixEnd } from '@kvorum/model'
 import { formatLeaseId } from '../flag.js'
 import type { Connection } from '../connection.js'
 import { fromByteText, toByteText } from '../byteText.js'
@@ -68,7 +68,7 @@ async function keysAt(connection: Connection, begun: string): Promise<Candidate[
     for (const each of names) if (isShowable(each.text)) found.set(each.text, each)
     const last = names.at(-1)
     if (!more || last === undefined) break
-    const next = last.isOpen === true ? prefixEnd(utf8(last.text)) : null
+    const next = last.isOpen === true ? prefixEnd(fromByteText(last.text)) : null
     from = next ?? Uint8Array.of(...kvs.at(-1)!.key, 0)
   }
   return [...found.values()]
