@@ -82,3 +82,8 @@ t.test('keys for history, diff and revert, and shards for a merge', async t => {
     t.strictSame(await offered(`${name} a`, { answers }), ['ab'])
   t.strictSame(await offered('shard merge 1 ', { answers }), ['2'])
 })
+
+t.test('a ! is kept out of double quotes, where bash would expand it from its history', async t => {
+  const answers = { 'etcdserverpb.KV/Range': { kvs: [pair('a!!b', ''), pair('ac!', '')] } }
+  t.strictSame(await offered('get "a', { answers }), ['a"\\!""\\!"b', 'ac!'])
+})
