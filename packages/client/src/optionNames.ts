@@ -58,7 +58,7 @@ const lease: NamesOf<LeaseOptions> = { ...call, id: true }
 const lock: NamesOf<LockOptions> = { ttl: true, value: true, signal: true }
 const queue: NamesOf<QueueOptions> = { ttl: true }
 const changeStream: NamesOf<ChangeStreamOptions> = { begin: true, only: true, ttl: true, signal: true }
-const register: NamesOf<RegisterOptions> = { id: true, ttl: true, check: true }
+const register: NamesOf<RegisterOptions> = { id: true, ttl: true, check: true, signal: true }
 const check: NamesOf<CheckOptions & { kind: 'http' }> = {
   kind: true,
   interval: true,

@@ -209,6 +209,34 @@ for (const [closes, stays] of [
     })
   })
 
+t.test('a signal ends a registration that waits for a majority', async t => {
+  await simulate({ seed: 1 }, async ({ db, clock, faults }) => {
+    faults.crash('node-2')
+    faults.crash('node-3')
+    const enough = new AbortController()
+    clock.timer(15_000, () => enough.abort(new Error('enough')))
+    await t.rejects(db.register('api', { address: 'a:1' }, { signal: enough.signal }), { message: 'enough' })
+    faults.heal()
+    await clock.sleep(10_000)
+    t.equal(await db.count({ prefix: 'api/' }), 0)
+  })
+})
+
+t.test('an instance is registered only if register resolves, whenever its signal is aborted', async t => {
+  await simulate(ONE_NODE, async ({ db, clock }) => {
+    for (let ms = 0, isRegistered = false; !isRegistered; ms += 0.5) {
+      const enough = new AbortController()
+      clock.timer(ms, () => enough.abort('enough'))
+      isRegistered = await db.register('api', { address: 'a:1' }, { signal: enough.signal }).then(
+        () => true,
+        (error: unknown) => (error === 'enough' ? false : Promise.reject(error as Error)),
+      )
+      await clock.sleep(1_000)
+      t.equal(await db.count({ prefix: 'api/' }), isRegistered ? 1 : 0)
+    }
+  })
+})
+
 t.test('a job whose release fails is given back once the cluster can be reached', async t => {
   await simulate(ONE_NODE, async ({ db, connect, faults }) => {
     const queue = db.queue('mail', { ttl: 30 })

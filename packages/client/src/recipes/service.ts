@@ -21,12 +21,12 @@ import { invalid, isClosedError, KvorumError } from '../error.js'
 import type { Bytes } from '../keys.js'
 import type { Keyspace } from '../keyspace.js'
 import type { Lease } from '../lease.js'
-import { linkSignals } from '../linkedSignal.js'
+import { linkSignals, unlessAborted } from '../linkedSignal.js'
 import { checkNames } from '../optionNames.js'
 import { compare, op } from '../txn.js'
 import { nextChange } from './changes.js'
 import type { Instance } from './instances.js'
-import { again, folderOf, leaseFor } from './place.js'
+import { again, folderOf, leaseFor, leave } from './place.js'
 import { revoke } from './revoke.js'
 
 /** The timing of a health check. */
@@ -60,6 +60,11 @@ export interface RegisterOptions {
    * DNS label (1 to 63 lowercase letters, digits and hyphens). Not supported in a namespace.
    */
   readonly check?: CheckOptions
+  /**
+   * Cancels `register`, which has no timeout while the cluster gives no answer. Has no effect once the instance is
+   * registered.
+   */
+  readonly signal?: AbortSignal
 }
 
 /** Another registration that has the key, and the revision at which it was seen there. */
@@ -106,9 +111,16 @@ export class Registration {
   }
 
   /** @internal */
-  async begin(): Promise<this> {
-    await this.#register()
-    this.#running = this.#keep().catch(() => undefined)
+  async begin(signal: AbortSignal | undefined): Promise<this> {
+    signal?.throwIfAborted()
+    const registering = this.#register()
+    this.#running = registering.then(() => this.#keep()).catch(() => undefined)
+    try {
+      await unlessAborted(registering, signal)
+    } catch (error) {
+      await leave(this.#db, this.close())
+      throw error
+    }
     return this
   }
 
@@ -236,14 +248,14 @@ export async function register(
   instanceFor(instance, check)
   const folder = folderOf('the name of a service', service)
   const id = utf8(textOf('id', options.id ?? newId(db.clock)))
-  const { ttl } = options
+  const { ttl, signal } = options
   const about = { ...(ttl !== undefined && { ttl }), check }
-  if (check === undefined) return new Registration(db, concatBytes(folder, id), instance, about).begin()
+  if (check === undefined) return new Registration(db, concatBytes(folder, id), instance, about).begin(signal)
   if (isPart)
     throw invalid('a server with a check cannot be registered in a namespace: the cluster would not find it')
   if (!SERVICE_NAME.test(fromUtf8(folder).slice(0, -1)))
     throw invalid('with a check, the name of a service must be 1 to 63 lowercase letters, digits and hyphens')
-  return new Registration(db, concatBytes(utf8(SERVICES), folder, id), instance, about).begin()
+  return new Registration(db, concatBytes(utf8(SERVICES), folder, id), instance, about).begin(signal)
 }
 
 /** The caller may change its object, and the instance is written again after a lost lease. */
