@@ -68,7 +68,9 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
     return true
   }
 
-  async setMany(given: readonly Item[]): Promise<void> {
+  /** The types of Keyv 5 expect no result, but Keyv passes it on to its caller, who expects a boolean for each entry. */
+  setMany(given: readonly Item[]): Promise<boolean[]> & Promise<void>
+  async setMany(given: readonly Item[]): Promise<unknown> {
     // A transaction cannot write the same key twice, so keep only the last value for each key.
     const items = [...new Map(given.map(item => [item.key, item])).values()]
     for (const ttl of new Set(items.map(item => item.ttl))) {
@@ -77,6 +79,7 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
         this.#write(equal, ({ key, value }) => op.put(key, value, options), sizeOf)
       await (ttl === undefined ? write({}) : this.#expiry.write(ttl, lease => write({ lease })))
     }
+    return given.map(() => true)
   }
 
   async delete(key: string): Promise<boolean> {

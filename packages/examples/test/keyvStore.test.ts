@@ -47,7 +47,7 @@ t.test('hundreds at a time, large ones, and one of them twice', async t => {
   await keyv.setMany([...many, { key: 'k7', value: 'last' }])
   t.same((await keyv.getMany(many.map(({ key }) => key))).slice(6, 9), [6, 'last', 8])
   const large = Array.from({ length: 5 }, (_, at) => ({ key: `l${at}`, value: 'x'.repeat(700_000) }))
-  await keyv.setMany(large)
+  t.same(await keyv.setMany(large), [true, true, true, true, true])
   t.same(await keyv.hasMany(['l0', 'l4', 'none']), [true, true, false])
   await keyv.deleteMany([...many, ...large].map(({ key }) => key))
   t.equal(await node.db.count({ all: true }), 0)
