@@ -21,6 +21,8 @@ interface Item {
 /** Limits for one transaction, chosen to fit the servers' default settings along with what `Writer` adds. */
 const OPERATIONS_MAX = 120
 const BYTES_MAX = 2 ** 20
+/** About 250 years. The servers refuse leases that are much longer, so a value with a longer TTL gets none. */
+const TTL_MAX_MS = 8e12
 
 /**
  * A storage adapter for Keyv 5 and 6: `new Keyv({ store: new KeyvStore(db), namespace: 'prices' })`.
@@ -77,7 +79,8 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
       const equal = items.filter(item => item.ttl === ttl)
       const write = (options: PutOptions): Promise<unknown> =>
         this.#write(equal, ({ key, value }) => op.put(key, value, options), sizeOf)
-      await (ttl === undefined ? write({}) : this.#expiry.write(ttl, lease => write({ lease })))
+      const lasts = ttl === undefined || ttl > TTL_MAX_MS
+      await (lasts ? write({}) : this.#expiry.write(ttl, lease => write({ lease })))
     }
     return given.map(() => true)
   }

@@ -110,3 +110,14 @@ t.test('a value that has expired is missing, although the servers still have it'
   t.equal(await keyv.has('expired'), false)
   t.same(await keyv.hasMany(['lasts', 'expired']), [true, false])
 })
+
+t.test('a value whose TTL is too long for a lease is stored without one', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db }) => {
+    const keyv = new Keyv({ store: new KeyvStore(db) })
+    for (const ttl of [Infinity, Number.MAX_SAFE_INTEGER, 9e12]) {
+      t.equal(await keyv.set('k', `${ttl}`, ttl), true)
+      t.equal(await keyv.get('k'), `${ttl}`)
+    }
+    t.same(await db.leases(), [])
+  })
+})
