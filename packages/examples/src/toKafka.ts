@@ -30,10 +30,11 @@ export async function toKafka(
   producer: Pick<Producer, 'send'>,
   options: ToKafkaOptions,
 ): Promise<void> {
-  for (;;) {
+  for (let isRetry = false; ; isRetry = true) {
     try {
       return await feed(db, producer, options)
     } catch (error) {
+      if (isRetry && error instanceof KvorumError && error.code === 'ERR_KV_CLOSED') return
       if (!isOutage(error)) throw error
       await sleep(db.clock, AGAIN_MS, options.signal)
     }

@@ -120,3 +120,17 @@ t.test('the feed outlasts an outage that leaves its first request in doubt', asy
     await running
   })
 })
+
+t.test('the feed ends without an error if its client is closed between two attempts', async t => {
+  // The attempts begin when the lease is lost. Some of these times fall into the pauses between them.
+  for (const closeAt of [10_500, 11_500, 12_500, 13_500]) {
+    await simulate({ seed: 7, nodes: 1 }, async ({ connect, clock, faults }) => {
+      const feeder = connect({ retry: { attemptsMax: 1 } })
+      const options = { prefix: 'orders/', topic: TOPIC, signal: new AbortController().signal }
+      clock.timer(1_000, () => faults.crash('node-1'))
+      clock.timer(closeAt, () => feeder.close())
+      await t.resolves(toKafka(feeder, new Topic(), options))
+      await t.rejects(toKafka(feeder, new Topic(), options), { code: 'ERR_KV_CLOSED' })
+    })
+  }
+})
