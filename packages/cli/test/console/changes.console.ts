@@ -242,3 +242,19 @@ t.test('unsaved text survives the end of a token, but another user does not get 
   await logIn('root')
   t.equal(await value.count(), 0, 'logging out discards it')
 })
+
+t.test('the editor does not take over a newer value that it would change', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  const { page } = await openConsole(t, browser, url, { view: 'keys' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  for (const [name, body] of Object.entries({ lines: 'one\r\ntwo', binary: Uint8Array.of(0xff) })) {
+    await fetch(`${url}/kv/${name}`, { method: 'PUT', body: 'text' })
+    await page.goto(`${url}/console#/keys?key=${name}`)
+    await button('Change').click()
+    await fetch(`${url}/kv/${name}`, { method: 'PUT', body })
+    await button('Newest').click()
+    await page.getByText('Version 2').waitFor()
+    t.equal(await button('Save').or(button('Change')).count(), 0, name)
+  }
+})

@@ -19,19 +19,24 @@ interface KeyDetailProps {
 
 const QUICKER = 'Somebody else has changed this key. Copy any text that you want to keep, then press Newest.'
 
+/** A text field keeps only text as it is, and no carriage returns; other values are for programs. */
+const isEditable = ({ value }: Version): boolean => textOf(value)?.includes('\r') === false
+
 /** A key at one revision, with the way to those before. */
 export function KeyDetail({ prefix, name, deleted }: KeyDetailProps) {
   const key = readKey(name)
   const mayChange = useMayChange()
   /** 0: the newest. */
   const [revision, setRevision] = useState(0)
-  const [isEdited, setIsEdited] = useState(drafts.has(name))
+  const [wantsEdit, setIsEdited] = useState(drafts.has(name))
   const { value, refusal, isLoading, again } = useLoaded(
     signal => readVersion(key, revision, signal),
     [name, revision],
   )
   const found = value?.found ?? null
   const draft = drafts.get(name)
+  // The value may have been read again since the editor was opened.
+  const isEdited = wantsEdit && found !== null && (draft !== undefined || isEditable(found))
   const goTo = (wanted: number): void => {
     if (drafts.has(name) && !confirm(DISCARD)) return
     drafts.delete(name)
@@ -167,7 +172,6 @@ interface ChangesProps {
   readonly remove: preact.ComponentChildren
 }
 
-/** A text field keeps only text as it is, and no carriage returns; other values are for programs. */
 function Changes({ found, name, isEdited, setIsEdited, write, remove }: ChangesProps) {
   const [problem, setProblem] = useState('')
   const close = (): void => {
@@ -183,7 +187,7 @@ function Changes({ found, name, isEdited, setIsEdited, write, remove }: ChangesP
   if (!isEdited)
     return (
       <p class="buttons">
-        {text !== null && !text.includes('\r') && (
+        {isEditable(found) && (
           <button type="button" onClick={() => setIsEdited(true)}>
             Change
           </button>
