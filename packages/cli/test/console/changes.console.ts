@@ -258,3 +258,22 @@ t.test('the editor does not take over a newer value that it would change', async
     t.equal(await button('Save').or(button('Change')).count(), 0, name)
   }
 })
+
+t.test('a list of keys whose revision has been compacted starts over', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  const db = await connect({ endpoints: cluster.endpoints })
+  t.teardown(() => db.close())
+  await Promise.all(Array.from({ length: 201 }, (_, at) => db.put(`k${100 + at}`, '')))
+  const { page } = await openConsole(t, browser, url, { view: 'keys' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  await button('Next keys').click()
+  await page.getByRole('link', { name: 'k300' }).waitFor()
+  t.equal(await button('Read again').count(), 0, 'it would read the same revision')
+  await button('First keys').click()
+  await page.getByRole('link', { name: 'k100' }).waitFor()
+  await db.compact((await db.put('added', '')).revision)
+  await button('Next keys').click()
+  await button('Try again').click()
+  await page.getByRole('link', { name: 'added' }).waitFor()
+})

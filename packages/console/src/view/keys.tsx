@@ -55,6 +55,9 @@ function KeyList({ prefix, chosen }: { prefix: string; chosen: string | null }) 
     [prefix, cursor],
   )
   if (UNREACHABLE.test(prefix)) return <p>Browsers cannot request this prefix. Type one more character.</p>
+  // A cursor stays at the revision of the first page, so only that page can bring anything newer.
+  if (refusal?.kind === 'compacted' && cursor !== null)
+    return <Refused refusal={refusal} again={() => setCursor(null)} />
   if (refusal !== null) return <Refused refusal={refusal} again={again} />
   if (value === null) return <p>{isLoading ? 'Reading…' : ''}</p>
   return (
@@ -86,9 +89,11 @@ function KeyList({ prefix, chosen }: { prefix: string; chosen: string | null }) 
             Next keys
           </button>
         )}
-        <button type="button" onClick={again}>
-          Read again
-        </button>
+        {cursor === null && (
+          <button type="button" onClick={again}>
+            Read again
+          </button>
+        )}
       </p>
     </section>
   )
