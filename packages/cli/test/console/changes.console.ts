@@ -277,3 +277,24 @@ t.test('a list of keys whose revision has been compacted starts over', async t =
   await button('Try again').click()
   await page.getByRole('link', { name: 'added' }).waitFor()
 })
+
+t.test('a change without a response is not reported as one that did not happen', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  await fetch(`${url}/kv/a`, { method: 'PUT', body: 'stored' })
+  const { page } = await openConsole(t, browser, url, { view: 'keys?key=a' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const problemOf = async (reason: string): Promise<string | null> => {
+    await button('Save').click()
+    return page.getByRole('alert').filter({ hasText: reason }).textContent()
+  }
+  const refuse = (status: number, message: string) =>
+    page.route('**/kv/txn', route => route.fulfill({ status, json: { message } }))
+  await button('Change').click()
+  await page.route('**/kv/txn', route => route.abort())
+  t.match(await problemOf('not responding'), 'may still take effect')
+  await refuse(503, 'etcdserver: request timed out')
+  t.match(await problemOf('timed out'), 'may still take effect')
+  await refuse(400, 'etcdserver: request is too large')
+  t.equal(await problemOf('too large'), 'Request is too large.')
+})

@@ -1,5 +1,6 @@
 import { askJson, type Question } from './ask.js'
 import { fromBase64, inPath, keyOfJson, toBase64 } from './bytes.js'
+import { Refusal } from './refusal.js'
 import type { KeyInJson } from '@kvorum/model'
 
 /** Of etcd's JSON: 64-bit numbers are text, bytes are base64, and what is zero or empty is left out. */
@@ -7,6 +8,22 @@ type Long = string
 
 const post = <Answer>(path: string, body: object, question: Question = {}): Promise<Answer> =>
   askJson<Answer>(`/v3/${path}`, { ...question, body: JSON.stringify(body) })
+
+/** Like `post`, but a refusal says so if the cluster may have accepted the change. */
+async function change<Answer>(path: string, body: object): Promise<Answer> {
+  try {
+    return await post<Answer>(path, body)
+  } catch (error) {
+    const isInDoubt = error instanceof Refusal && (error.kind === 'gone' || IN_DOUBT.test(error.message))
+    if (!isInDoubt) throw error
+    throw new Refusal(
+      error.kind,
+      `${error.message} The change may still take effect: check before you repeat it.`,
+    )
+  }
+}
+
+const IN_DOUBT = /timed out|deadline exceeded|leader changed|server stopped/i
 
 /** A version of a key. */
 export interface Version {
@@ -88,7 +105,7 @@ export const deleteKey = (key: Uint8Array, revision: number): Promise<boolean> =
   changeKey(key, revision, { request_delete_range: { key: toBase64(key) } })
 
 async function changeKey(key: Uint8Array, revision: number, operation: object): Promise<boolean> {
-  const { succeeded = false } = await post<{ succeeded?: boolean }>('kv/txn', {
+  const { succeeded = false } = await change<{ succeeded?: boolean }>('kv/txn', {
     compare: [{ key: toBase64(key), target: 'MOD', result: 'EQUAL', mod_revision: String(revision) }],
     success: [operation],
   })
@@ -121,7 +138,7 @@ export async function readLease(id: bigint, signal: AbortSignal): Promise<Lease>
 /** As etcdctl writes them. */
 export const leaseText = (id: bigint): string => id.toString(16).padStart(16, '0')
 
-export const revokeLease = (id: bigint): Promise<unknown> => post('lease/revoke', { ID: String(id) })
+export const revokeLease = (id: bigint): Promise<unknown> => change('lease/revoke', { ID: String(id) })
 
 export const disarm = (member: string, alarm: string): Promise<unknown> =>
   post('maintenance/alarm', { action: 'DEACTIVATE', memberID: String(BigInt(`0x${member}`)), alarm })
