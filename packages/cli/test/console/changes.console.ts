@@ -1,3 +1,4 @@
+import type { Route } from 'playwright-core'
 import t from 'tap'
 import { connect } from '@kvorum/client'
 import { Cluster } from '../process/cluster.js'
@@ -297,4 +298,23 @@ t.test('a change without a response is not reported as one that did not happen',
   t.match(await problemOf('timed out'), 'may still take effect')
   await refuse(400, 'etcdserver: request is too large')
   t.equal(await problemOf('too large'), 'Request is too large.')
+})
+
+t.test('nothing can be typed that a slow save would discard', async t => {
+  const cluster = await Cluster.start(t, { nodes: 1, flags: ['--console=read-write'] })
+  const url = cluster.endpoints[0]!
+  const { page } = await openConsole(t, browser, url, { view: 'keys?new=1&prefix=a' })
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const value = page.getByRole('textbox', { name: 'Value' })
+  for (const text of ['created', 'changed']) {
+    const held = new Promise<Route>(resolve => void page.route('**/kv/txn', resolve, { times: 1 }))
+    await value.fill(text)
+    await button('Save').click()
+    const route = await held
+    t.equal(await value.isEditable(), false, text)
+    t.equal(await button('Save').isEnabled(), false)
+    await route.continue()
+    await page.locator('pre', { hasText: text }).waitFor()
+    await button('Change').click()
+  }
 })

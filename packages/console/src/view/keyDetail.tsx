@@ -174,6 +174,7 @@ interface ChangesProps {
 
 function Changes({ found, name, isEdited, setIsEdited, write, remove }: ChangesProps) {
   const [problem, setProblem] = useState('')
+  const [isBusy, setIsBusy] = useState(false)
   const close = (): void => {
     drafts.delete(name)
     setProblem('')
@@ -199,7 +200,10 @@ function Changes({ found, name, isEdited, setIsEdited, write, remove }: ChangesP
     <form
       onSubmit={event => {
         event.preventDefault()
-        write(fieldsOf(event.currentTarget)('value')).then(close, (error: Error) => setProblem(error.message))
+        setIsBusy(true)
+        void write(fieldsOf(event.currentTarget)('value'))
+          .then(close, (error: Error) => setProblem(error.message))
+          .finally(() => setIsBusy(false))
       }}
     >
       <label>
@@ -207,6 +211,7 @@ function Changes({ found, name, isEdited, setIsEdited, write, remove }: ChangesP
         <textarea
           name="value"
           rows={12}
+          readOnly={isBusy}
           spellcheck={false}
           defaultValue={drafts.get(name)?.text ?? text ?? ''}
           onInput={event => keepDraft(event.currentTarget.value)}
@@ -221,7 +226,7 @@ function Changes({ found, name, isEdited, setIsEdited, write, remove }: ChangesP
         <button type="button" onClick={close}>
           Cancel
         </button>
-        <button>Save</button>
+        <button disabled={isBusy}>Save</button>
       </p>
     </form>
   )

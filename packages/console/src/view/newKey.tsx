@@ -13,6 +13,7 @@ function keepDraft(form: HTMLFormElement): void {
 
 export function NewKey({ prefix, written }: { prefix: string; written: () => void }) {
   const [problem, setProblem] = useState('')
+  const [isBusy, setIsBusy] = useState(false)
   const [draft] = useState(drafts.get(NEW_KEY))
   const save = async (form: HTMLFormElement): Promise<void> => {
     const field = fieldsOf(form)
@@ -36,7 +37,8 @@ export function NewKey({ prefix, written }: { prefix: string; written: () => voi
       onInput={event => keepDraft(event.currentTarget)}
       onSubmit={event => {
         event.preventDefault()
-        void save(event.currentTarget)
+        setIsBusy(true)
+        void save(event.currentTarget).finally(() => setIsBusy(false))
       }}
     >
       <h2>New key</h2>
@@ -46,13 +48,20 @@ export function NewKey({ prefix, written }: { prefix: string; written: () => voi
           name="key"
           defaultValue={draft?.name ?? prefix}
           required
+          readOnly={isBusy}
           spellcheck={false}
           autocapitalize="none"
         />
       </label>
       <label>
         Value
-        <textarea name="value" rows={8} spellcheck={false} defaultValue={draft?.text ?? ''} />
+        <textarea
+          name="value"
+          rows={8}
+          readOnly={isBusy}
+          spellcheck={false}
+          defaultValue={draft?.text ?? ''}
+        />
       </label>
       {problem !== '' && (
         <p role="alert" class="problem">
@@ -63,7 +72,7 @@ export function NewKey({ prefix, written }: { prefix: string; written: () => voi
         <a href={hrefOf('keys', { prefix })} onClick={() => drafts.delete(NEW_KEY)}>
           Cancel
         </a>
-        <button>Save</button>
+        <button disabled={isBusy}>Save</button>
       </p>
     </form>
   )
