@@ -105,6 +105,7 @@ t.test('users: nothing is shown before the log-in, and then what the user may se
   await logIn('ann', 'of ann')
   await page.getByRole('button', { name: 'Log out ann' }).waitFor()
   await page.getByText('You do not have permission for this.').waitFor()
+  t.match(await page.getByRole('alert').textContent(), 'Enter a prefix')
   await page.getByLabel('Keys that begin with').fill('app/')
   await page.keyboard.press('Enter')
   await page.getByRole('link', { name: 'app/a' }).click()

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import { readKey, writtenKey } from '../data/bytes.js'
 import { readKeys } from '../data/gateway.js'
+import { Refusal } from '../data/refusal.js'
 import type { ViewProps } from './app.js'
 import { fieldsOf } from './fields.js'
 import { useLoaded } from './hooks.js'
@@ -46,6 +47,8 @@ export function Keys({ route: { query } }: ViewProps) {
   )
 }
 
+const NARROWER = 'Enter a prefix under which you may read all keys.'
+
 const UNREACHABLE = /^\.\.?$/
 
 function KeyList({ prefix, chosen }: { prefix: string; chosen: string | null }) {
@@ -58,6 +61,8 @@ function KeyList({ prefix, chosen }: { prefix: string; chosen: string | null }) 
   // A cursor stays at the revision of the first page, so only that page can bring anything newer.
   if (refusal?.kind === 'compacted' && cursor !== null)
     return <Refused refusal={refusal} again={() => setCursor(null)} />
+  if (refusal?.kind === 'denied')
+    return <Refused refusal={new Refusal('denied', `${refusal.message} ${NARROWER}`)} again={again} />
   if (refusal !== null) return <Refused refusal={refusal} again={again} />
   if (value === null) return <p>{isLoading ? 'Reading…' : ''}</p>
   return (
