@@ -1,12 +1,13 @@
 import { rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { KvorumError, type AuthOptions, type Logger } from '@kvorum/client'
+import { recordedFounding, STORE } from '@kvorum/server'
 import { checkLogger, checkNames, EmbeddedNode, temporaryFolder } from './embeddedNode.js'
 import { checkDirectory, checkFlags, configOf, type Flags } from './flags.js'
 import { MemoryNetwork } from './memoryNetwork.js'
 
 export interface ClusterOptions {
-  /** Number of nodes, at least 1. Default: 3. */
+  /** Number of nodes, at least 1. Default: 3. It cannot change once `directory` has data. */
   readonly nodes?: number
   /**
    * The directory in which each node gets its own data directory. Default: a temporary directory that is deleted when
@@ -104,7 +105,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
     )
   const network = new MemoryNetwork()
   // They tell the members apart; nobody listens there.
-  const members = Array.from({ length: count }, (_, at) => [`node-${at}`, `http://node-${at}:2380`] as const)
+  const members = Array.from({ length: count }, (_, at) => [nameOf(at), `http://${nameOf(at)}:2380`] as const)
   const configs = members.map(([name, url]) =>
     configOf({
       ...flags,
@@ -115,6 +116,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
   )
   const temporary = options.directory === undefined ? temporaryFolder() : null
   const folder = resolve(options.directory ?? temporary!)
+  await checkCount(folder, count)
   const starts = configs.map(config => async () => {
     const own = { ...config, dataDir: join(folder, config.name) }
     return new EmbeddedNode(own, options, network, null).start()
@@ -130,4 +132,17 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Embedd
   // New nodes vote only once they have met the others, so until then the cluster cannot do without any of them.
   await Promise.all(nodes.map(node => node.untilReady()))
   return cluster
+}
+
+const nameOf = (at: number): string => `node-${at}`
+
+/** With fewer nodes the cluster may lack a majority, and more would try to create a second cluster. */
+async function checkCount(directory: string, count: number): Promise<void> {
+  const founded = await recordedFounding(join(directory, nameOf(0), STORE))
+  const had = founded?.initialCluster.length ?? count
+  if (had !== count)
+    throw new KvorumError(
+      'ERR_KV_INVALID_ARGUMENT',
+      `the cluster in ${directory} was created with nodes: ${had}, not ${count}; pass that number, or use another directory`,
+    )
 }

@@ -83,9 +83,11 @@ t.test('if closing fails, the node still shuts down, and closed rejects', async 
 
 t.test('if closing fails, a temporary directory is still deleted', async t => {
   const parent = t.testdir()
-  const before = tmpdir()
+  const { TMPDIR } = process.env
   process.env['TMPDIR'] = parent
-  t.teardown(() => void (process.env['TMPDIR'] = before))
+  t.teardown(
+    () => void (TMPDIR === undefined ? delete process.env['TMPDIR'] : (process.env['TMPDIR'] = TMPDIR)),
+  )
   const node = await startNode()
   t.equal(readdirSync(parent).length, 1)
   const close = node.db.close.bind(node.db)
@@ -219,6 +221,20 @@ t.test('a misspelt directory option is refused, since the data would be discarde
   await t.rejects(node, { code: 'ERR_KV_INVALID_ARGUMENT', message: /Did you mean dataDir\?/ })
   const cluster = startCluster({ nodes: 1, dataDir: 'data' } as object).then(started => started.close())
   await t.rejects(cluster, { code: 'ERR_KV_INVALID_ARGUMENT', message: /cannot have "dataDir".*directory/ })
+})
+
+t.test('a cluster is started again only with the number of nodes that it has', async t => {
+  const directory = t.testdir()
+  const start = (nodes: number): Promise<void> =>
+    startCluster({ directory, nodes }).then(cluster => cluster.close())
+  await start(2)
+  for (const nodes of [1, 3])
+    await t.rejects(start(nodes), {
+      code: 'ERR_KV_INVALID_ARGUMENT',
+      message: `created with nodes: 2, not ${nodes}`,
+    })
+  t.same(readdirSync(directory), ['node-0', 'node-1'])
+  await t.resolves(start(2))
 })
 
 t.test('a data directory that is not text is refused', async t => {

@@ -10,6 +10,8 @@ export { FLAGS, FLAG_NAMES, FOREIGN_FLAG_NAMES, type FlagName } from './config/f
 export { helpText } from './config/help.js'
 export { loadConfig, type ConfigOutcome, type ConfigSources } from './config/load.js'
 export { type Endpoint } from './config/urls.js'
+export { STORE } from './foundData.js'
+export { recordedFounding } from './founding/record.js'
 export type { Answer, OpenRegistry, Registry } from './founding/registry.js'
 export { checkDirectory, type DirectoryCheck } from './offline/checkDirectory.js'
 export { directoryStatus, type DirectoryStatus } from './offline/directoryStatus.js'
