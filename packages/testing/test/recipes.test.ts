@@ -209,6 +209,14 @@ for (const [closes, stays] of [
     })
   })
 
+t.test('a closed registration refuses an update', async t => {
+  await simulate(ONE_NODE, async ({ db }) => {
+    const registration = await db.register('api', { address: 'a:1' })
+    await registration.close()
+    await t.rejects(registration.update({ address: 'a:2' }), { code: 'ERR_KV_CLOSED' })
+  })
+})
+
 t.test('a signal ends a registration that waits for a majority', async t => {
   await simulate({ seed: 1 }, async ({ db, clock, faults }) => {
     faults.crash('node-2')

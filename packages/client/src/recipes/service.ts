@@ -126,9 +126,10 @@ export class Registration {
 
   /**
    * Replaces the data of the instance. Even if it rejects, the new data is used whenever the instance is registered again.
-   * Writes nothing while a later registration has the same id.
+   * Writes nothing while a later registration has the same id. Rejects with ERR_KV_CLOSED after `close`.
    */
   async update(instance: Instance): Promise<void> {
+    if (this.#closing.signal.aborted) throw new KvorumError('ERR_KV_CLOSED', 'the registration is closed')
     instanceFor(instance, this.#check)
     this.#instance = copyOf(instance)
     this.#waiting ??= this.#inTurn(async () => {
