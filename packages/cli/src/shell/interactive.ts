@@ -1,7 +1,7 @@
 import { STOPPED } from '../exitStatus.js'
 import type { Io, Screen } from '../io.js'
 import type { Connections } from './connections.js'
-import type { Prompt } from './prompt.js'
+import { hasLostBytes, NOT_UTF8, type Prompt } from './prompt.js'
 
 /**
  * Runs a command that Ctrl-C ends, and nothing else with it. One that asks for the interruption ends by itself, unless Ctrl-C comes
@@ -67,12 +67,20 @@ function typedInput(
   prompt: Prompt,
   interrupt: () => void,
 ): Pick<Io, 'inputBytes' | 'readInput' | 'readLines' | 'closeInput'> {
+  const nextLine = async (): Promise<string | null> => {
+    const typed = await prompt({ prompt: '', history: [], complete: async line => [[], line] })
+    if (typed.kind === 'interrupted') interrupt()
+    return typed.kind === 'line' ? typed.line : null
+  }
   async function* readLines(): AsyncGenerator<string, void, undefined> {
-    for (;;) {
-      const typed = await prompt({ prompt: '', history: [], complete: async line => [[], line] })
-      if (typed.kind === 'interrupted') interrupt()
-      if (typed.kind !== 'line') return
-      yield typed.line
+    for (let line; (line = await nextLine()) !== null;) {
+      if (!hasLostBytes(line)) yield line
+      else {
+        io.say('This line is not UTF-8. The rest of the input is ignored; press Ctrl-D to end it.')
+        // Otherwise it would run as commands.
+        while ((await nextLine()) !== null);
+        throw new Error(NOT_UTF8)
+      }
     }
   }
   return {

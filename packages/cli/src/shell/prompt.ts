@@ -15,6 +15,12 @@ export interface Question {
 export type Typed =
   { readonly kind: 'line'; readonly line: string } | { readonly kind: 'interrupted' | 'ended' }
 
+/** node:readline replaces bytes that are not UTF-8 with U+FFFD, so such a line is not what was typed. */
+export const hasLostBytes = (line: string): boolean => line.includes('\ufffd')
+
+export const NOT_UTF8 =
+  "the input is not UTF-8: set your terminal to UTF-8, or write such bytes in an argument as $'\\xe4'"
+
 export type Prompt = (question: Question) => Promise<Typed>
 
 /**

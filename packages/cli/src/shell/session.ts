@@ -9,8 +9,8 @@ import { completeLine } from './complete.js'
 import type { Connections } from './connections.js'
 import type { History } from './history.js'
 import { runInterruptibly } from './interactive.js'
-import type { Prompt, Typed } from './prompt.js'
-import { splitLine } from './words.js'
+import { hasLostBytes, NOT_UTF8, type Prompt, type Typed } from './prompt.js'
+import { splitLine, type Split } from './words.js'
 
 export interface Shell {
   readonly io: Io
@@ -101,7 +101,7 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
       continue
     }
     const line = `${begun}${typed.line}`
-    const split = splitLine(line)
+    const split = splitTyped(line)
     begun = split.kind === 'open' ? `${line}\n` : ''
     if (split.kind === 'refused') {
       io.say(`Error: ${split.reason}.`)
@@ -116,6 +116,12 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
   }
   io.say('')
   return DONE
+}
+
+/** A quote that is still open is read to its end first, so that the rest of it does not run as commands. */
+function splitTyped(line: string): Split {
+  const split = splitLine(line)
+  return split.kind === 'words' && hasLostBytes(line) ? { kind: 'refused', reason: NOT_UTF8 } : split
 }
 
 /** No process ends with it. */

@@ -19,7 +19,7 @@ t.test('the shell: editing, names, history, and what ends a command but not the 
   const home = t.testdir()
   const env = { HOME: home, KVORUM_ENDPOINTS: cluster.endpoints.join(), KVORUM_COMPLETION_TIMEOUT: '30s' }
   const terminal = atTerminal(t, [...PROGRAM, 'shell'], env)
-  const line = async (keys: string, answer: string): Promise<void> => {
+  const line = async (keys: string | Uint8Array, answer: string): Promise<void> => {
     terminal.type(keys)
     await terminal.shows(answer)
     await terminal.shows('kvorum> ')
@@ -39,6 +39,9 @@ t.test('the shell: editing, names, history, and what ends a command but not the 
   await line('get typed\r', 'one\r\ntwo')
   await line('user add joe:secret\r', 'User joe created')
   await line("put 'open\rend' v\r", 'OK')
+  await line(Buffer.from('put latin K\xf6ln\r', 'latin1'), 'Error: the input is not UTF-8')
+  await line(Buffer.from('put latin\rK\xf6ln\rput latin x\r\x04', 'latin1'), 'Error: the input is not UTF-8')
+  await line('get latin --count-only -w fields\r', '"Count" : 0')
 
   terminal.type(CTRL_D)
   t.equal(await terminal.ended, 0)

@@ -39,7 +39,7 @@ sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) & 255)
 
 export interface Terminal {
   /** Keys as a terminal sends them: \\r is Enter, \\x03 Ctrl-C, \\t Tab. */
-  type(keys: string): void
+  type(keys: string | Uint8Array): void
   /** Waits for something to be shown that was not there when the last key was typed. */
   shows(text: string | RegExp): Promise<string>
   /** Everything so far, with all that moves the cursor. */
