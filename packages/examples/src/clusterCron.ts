@@ -48,10 +48,12 @@ export class ClusterCron {
   /** The last run that this process has completed. An outage may have kept it from being recorded. */
   #completed: Date | null = null
 
+  /** Throws if the pattern or time zone is invalid, or if the job would never run. */
   constructor(db: Keyspace, options: ClusterCronOptions) {
     this.#db = db
     this.#options = options
     this.#cron = new Cron(options.pattern, { timezone: options.timezone ?? 'UTC' })
+    this.#next(this.#now())
     this.#doneKey = `cron/${options.name}/done`
     this.#ended = this.#live()
   }

@@ -23,6 +23,14 @@ function crowd({ connect, clock }: Simulation, run: (due: Due, process: number) 
 
 const minute = ({ time }: Due): number => time.getTime() / 60_000
 
+t.test('a schedule that cannot work is refused at once', async t => {
+  await simulate({ seed: 1, nodes: 1 }, async ({ db }) => {
+    const job = { name: 'reports', run: () => Promise.resolve(), failed: () => undefined }
+    t.throws(() => new ClusterCron(db, { ...job, pattern: '0 3 * * *', timezone: 'Europe/Berlln' }), /Berlln/)
+    t.throws(() => new ClusterCron(db, { ...job, pattern: '0 3 30 2 *' }), /has no scheduled run/)
+  })
+})
+
 t.test('each time once, in one process', async t => {
   const { value } = await simulate({ seed: 1 }, async simulation => {
     const done: number[] = []
