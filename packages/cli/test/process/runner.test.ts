@@ -40,6 +40,12 @@ t.test('a file is torn down before the next one begins', async t => {
   t.match(stdout, '# { total: 4, pass: 3, fail: 0, skip: 1 }')
 })
 
+t.test('a test without checks of its own counts as one', async t => {
+  const { status, stdout } = run(t, PASSES, `t.test('uses node:assert', async () => {})`)
+  t.equal(status, 0)
+  t.match(stdout, '# { total: 2, pass: 2, fail: 0, skip: 0 }')
+})
+
 t.test('a failure is reported for its file, and the other files still run', async t => {
   const { status, passed, stdout } = run(
     t,

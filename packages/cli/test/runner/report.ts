@@ -67,9 +67,13 @@ function totalsIn(output: string): Totals {
   return { total: count('total'), pass: count('pass'), fail: count('fail'), skip: count('skip') }
 }
 
-/** tap has no totals for a subtest. The lines that end with a time are those of subtests, not of checks. */
+/**
+ * tap has no totals for a subtest. The lines that end with a time are those of subtests, not of checks. As in tap's totals,
+ * a test without checks of its own, such as one that uses node:assert, counts as one.
+ */
 function checksIn(output: string): Totals {
-  const checks = (output.match(/^ *(not )?ok \d+.*$/gm) ?? []).filter(line => !/ # time=\S+$/.test(line))
+  const flattened = output.replace(/^ +1\.\.0\n( +(?:not )?ok \d+).*$/gm, '$1')
+  const checks = (flattened.match(/^ *(not )?ok \d+.*$/gm) ?? []).filter(line => !/ # time=\S+$/.test(line))
   const fail = checks.filter(line => /^ *not /.test(line)).length
   const skip = checks.filter(line => /^ *ok .* # SKIP/.test(line)).length
   return { total: checks.length, pass: checks.length - fail - skip, fail, skip }
