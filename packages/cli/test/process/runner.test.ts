@@ -71,3 +71,14 @@ t.test('a process that ends badly after its last file has failed', async t => {
   const { status, passed } = run(t, `process.on('exit', () => process.reallyExit(3)); ${PASSES}`, PASSES)
   t.same({ status, passed }, { status: 1, passed: [true, false] })
 })
+
+t.test('a process that a file keeps from ending has failed', async t => {
+  const hurry = `const later = setTimeout; globalThis.setTimeout = act => later(act, 1)`
+  const { status, stdout } = run(
+    t,
+    `setInterval(() => {}, 1000); ${PASSES}`,
+    `t.teardown(() => { ${hurry} }); ${PASSES}`,
+  )
+  t.equal(status, 1)
+  t.match(stdout, 'has left a server, socket or timer running')
+})

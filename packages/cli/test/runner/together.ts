@@ -35,3 +35,9 @@ async function run(file: string): Promise<Verdict> {
 
 t.setTimeout(0)
 for (const file of process.argv.slice(2)) t.comment(endOfFile(await run(file)))
+
+// tap's own timeout would end such a process, but the root has none here.
+setTimeout(() => {
+  console.error('One of the files in this process has left a server, socket or timer running.')
+  process.exit(1)
+}, TIMEOUT_SECONDS * 1000).unref()
