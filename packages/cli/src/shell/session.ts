@@ -10,7 +10,7 @@ import type { Connections } from './connections.js'
 import type { History } from './history.js'
 import { runInterruptibly } from './interactive.js'
 import { hasLostBytes, NOT_UTF8, type Prompt, type Typed } from './prompt.js'
-import { splitLine, type Split } from './words.js'
+import { splitLine } from './words.js'
 
 export interface Shell {
   readonly io: Io
@@ -101,7 +101,7 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
       continue
     }
     const line = `${begun}${typed.line}`
-    const split = splitTyped(line)
+    const split = splitLine(line)
     begun = split.kind === 'open' ? `${line}\n` : ''
     if (split.kind === 'refused') {
       io.say(`Error: ${split.reason}.`)
@@ -109,6 +109,11 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
     }
     if (split.kind !== 'words') continue
     const words = split.words.map(({ text }) => text)
+    if (hasLostBytes(line)) {
+      io.say(`Error: ${NOT_UTF8}.`)
+      if (leavesInput(shell, words, BAD_INPUT, false)) await ignoreInput(io, prompt)
+      continue
+    }
     history.add(line, words)
     const forget = io.onInterrupt(() => (wasStopped = true))
     const exitStatus = await runTyped(shell, prompt, words).finally(forget)
@@ -116,12 +121,6 @@ export async function converse(shell: Shell, prompt: Prompt, history: History): 
   }
   io.say('')
   return DONE
-}
-
-/** A quote that is still open is read to its end first, so that the rest of it does not run as commands. */
-function splitTyped(line: string): Split {
-  const split = splitLine(line)
-  return split.kind === 'words' && hasLostBytes(line) ? { kind: 'refused', reason: NOT_UTF8 } : split
 }
 
 /** No process ends with it. */

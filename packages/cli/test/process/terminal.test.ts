@@ -41,6 +41,10 @@ t.test('the shell: editing, names, history, and what ends a command but not the 
   await line("put 'open\rend' v\r", 'OK')
   await line(Buffer.from('put latin K\xf6ln\r', 'latin1'), 'Error: the input is not UTF-8')
   await line(Buffer.from('put latin\rK\xf6ln\rput latin x\r\x04', 'latin1'), 'Error: the input is not UTF-8')
+  terminal.type(Buffer.from('txn --user=J\xf6rg\r\rput latin x\r\r', 'latin1'))
+  await terminal.shows('The next lines are ignored')
+  await terminal.shows('ignored> ')
+  await line(CTRL_C, 'kvorum> ')
   await line('get latin --count-only -w fields\r', '"Count" : 0')
 
   terminal.type(CTRL_D)
