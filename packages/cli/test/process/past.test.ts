@@ -70,20 +70,7 @@ t.test('The past of keys: their versions, what changed, and the way back', async
   const { header } = await put(client, 'leased/2', 'old', 2n)
   await put(client, 'leased/1', 'new', 1n)
   await client.call('etcdserverpb.Lease/LeaseRevoke', { ID: 2n })
-  t.match(
-    await kvorum(
-      '--endpoints',
-      cluster.endpoints.join(),
-      'revert',
-      '--prefix',
-      'leased/',
-      `--to=${header!.revision}`,
-    ),
-    { status: 0, stderr: /Reverted 2 keys.*\nWarning: "leased\/2" will no longer expire/ },
-  )
-  const { kvs } = await client.call('etcdserverpb.KV/Range', { key: Buffer.from('leased/1') })
-  t.equal(kvs[0]!.lease, 1n, 'a lease that is alive is kept')
-  const again = [
+  const revert = [
     '--endpoints',
     cluster.endpoints.join(),
     'revert',
@@ -91,8 +78,14 @@ t.test('The past of keys: their versions, what changed, and the way back', async
     'leased/',
     `--to=${header!.revision}`,
   ]
-  t.match(await kvorum(...again, '--dry-run'), { status: 0, stdout: /^$/ })
-  t.match(await kvorum(...again), { status: 0, stderr: /Reverted 0 keys/ }, 'a second revert writes nothing')
+  t.match(await kvorum(...revert), {
+    status: 0,
+    stderr: /Reverted 2 keys.*\nWarning: "leased\/2" will no longer expire/,
+  })
+  const { kvs } = await client.call('etcdserverpb.KV/Range', { key: Buffer.from('leased/1') })
+  t.equal(kvs[0]!.lease, 1n, 'a lease that is alive is kept')
+  t.match(await kvorum(...revert, '--dry-run'), { status: 0, stdout: /^$/ })
+  t.match(await kvorum(...revert), { status: 0, stderr: /Reverted 0 keys/ }, 'a second revert writes nothing')
 
   const lasting = await revisionOf('put', 'lasting', 'same')
   await put(client, 'lasting', 'same', 1n)
